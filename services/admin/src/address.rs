@@ -84,6 +84,7 @@ fn line(step: &AddressStep) -> String {
         "remote" => format!("remote, by {detail}"),
         "old-server" => format!("at the old server, {detail}"),
         "unknown" => "no such address".to_owned(),
+        "deferred" => format!("deferred {detail}; postino alias remove ends that"),
         "loop" => "loop; it ends here".to_owned(),
         "repeated" => "also reached another way".to_owned(),
         "refused" => format!("refused: {detail}"),

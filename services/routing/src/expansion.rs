@@ -4,6 +4,7 @@
 //! directory holds for it. The resolver's `Search` decides the order of lookups for each address. If
 //! nothing takes a postmaster's message, the module `postmaster` finds a recipient.
 
+mod deferred;
 pub(crate) mod explanation;
 mod group;
 mod postmaster;
@@ -20,10 +21,13 @@ use postino_proto::mail::v1::{
 };
 use postino_proto::passage::{By, Listing};
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{AccountEntry, AccountState, LookupResponse, SplitDomain};
+use postino_proto::store::v1::{
+    AccountEntry, AccountState, DeferredAlias, LookupResponse, SplitDomain,
+};
 use postino_resolver::{Answer, Form, Name, Purpose, Search, Taker};
 use postino_types::{EmailAddress, EnhancedStatus, Recipient, Reply};
 
+pub(crate) use self::deferred::removed_alias;
 use self::explanation::Explanation;
 use self::postmaster::Fallback;
 pub(crate) use self::postmaster::no_postmaster;
@@ -99,6 +103,8 @@ struct Open {
     fallback: Option<Fallback>,
     /// Whether the directory has said that the address's domain is hosted.
     is_hosted: bool,
+    /// The first unexpired deferral among the answers so far.
+    deferred: Option<DeferredAlias>,
     way: Way,
 }
 
@@ -142,6 +148,10 @@ pub struct Expansion<'a> {
     organisation: Option<String>,
     /// Why a group or a looping address takes no copy. It is the reply if there is no other target.
     partial_refusal: Option<Reply>,
+    /// An address on the way has a deferral, which wins over `partial_refusal`.
+    is_deferred: bool,
+    /// When the expansion began, in Unix milliseconds.
+    now_ms: u64,
     /// Set if the address that is being answered is in a split domain.
     split: Option<SplitDomain>,
     pub(crate) handover: Handover,
@@ -183,6 +193,8 @@ impl<'a> Expansion<'a> {
             is_sender_outside: false,
             organisation: None,
             partial_refusal: None,
+            is_deferred: false,
+            now_ms: postino_clock::now_ms(),
             split: None,
             handover: Handover::default(),
             passage: Passage::default(),
@@ -215,6 +227,7 @@ impl<'a> Expansion<'a> {
             None if self.targets.is_empty() => Step::Refused(match self.postmaster {
                 // Neither refused for good nor lost: the letter stays with its sender.
                 Some(_) => no_postmaster(),
+                None if self.is_deferred => removed_alias(),
                 None => self.partial_refusal.clone().unwrap_or_else(unknown_user),
             }),
             None => {
@@ -301,6 +314,7 @@ impl<'a> Expansion<'a> {
         if is_ours && open.is_postmaster() {
             self.postmaster.get_or_insert_with(|| open.clone());
         }
+        self.take_deferral(&mut open, &mut found);
         let taker = open.search.answer(Answer::from(&found));
         if let Some(taker) = taker.as_ref().filter(|_| !is_hidden) {
             self.note(&open, taker, &mut found);
@@ -392,6 +406,9 @@ impl<'a> Expansion<'a> {
     }
 
     fn alias(&mut self, open: &Open, targets: &[String]) {
+        if targets.is_empty() {
+            self.defer(open);
+        }
         let address = match open.is_at(Form::WithoutTag) {
             true => open.question(),
             false => open.address.folded(),
@@ -429,6 +446,7 @@ impl<'a> Expansion<'a> {
 
     /// Nothing in the directory takes the address.
     fn nobody(&mut self, open: &Open) {
+        self.defer(open);
         // A target that is gone costs the other targets of its alias nothing; an expansion that
         // reaches nobody at all is refused by `step`.
         if open.depth > 0 && self.dead_targets.len() < DEAD_TARGETS {
@@ -510,6 +528,7 @@ impl<'a> Expansion<'a> {
             depth,
             fallback: None,
             is_hosted: false,
+            deferred: None,
             way,
         });
     }

@@ -31,7 +31,7 @@ pub enum Action {
     },
     /// List the aliases.
     List,
-    /// Remove an alias.
+    /// Remove an alias, or stop deferring the mail of one that an import has removed.
     Remove { address: String },
     /// Add aliases, forwarding and domain aliases from Postfix virtual or aliases files, or from CSV.
     Import(AliasImportArgs),
@@ -88,6 +88,7 @@ async fn act(action: Action, target: &Target) -> Result<(), AdminError> {
             admin
                 .remove_alias(RemoveAliasRequest {
                     address: address.clone(),
+                    ..RemoveAliasRequest::default()
                 })
                 .await?;
             let sentence = format!("removed {address}");

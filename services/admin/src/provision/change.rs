@@ -382,7 +382,13 @@ impl Writer<'_> {
                 self.set_quota(&address, *quota).await?;
             }
             Change::Login(login) => self.change_login(&address, login).await?,
-            Change::RemoveAlias => match admin.remove_alias(RemoveAliasRequest { address }).await {
+            Change::RemoveAlias => match admin
+                .remove_alias(RemoveAliasRequest {
+                    address,
+                    ..RemoveAliasRequest::default()
+                })
+                .await
+            {
                 Err(error) if error.code() != Some(tonic::Code::NotFound) => {
                     return Err(error.into());
                 }

@@ -52,6 +52,7 @@ impl Mappings {
             domain: domain.to_owned(),
             after: String::new(),
             all_accounts: extent.all_accounts,
+            deferred: false,
         };
         for _ in 0..extent.pages {
             let page = admin.list_mappings(request.clone()).await?;

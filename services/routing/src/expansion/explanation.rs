@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use postino_proto::mail::v1::Recipient as Target;
 use postino_proto::routing::v1::{AddressStep, ExplainAddressRequest};
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{GroupSenders, LookupResponse};
+use postino_proto::store::v1::{DeferredAlias, GroupSenders, LookupResponse};
 use postino_resolver::{Form, Taker};
 use postino_types::EmailAddress;
 
@@ -186,6 +186,25 @@ impl<'a> Expansion<'a> {
     pub(super) fn note_placeholder(&mut self, open: &Open) {
         if let Some(note) = self.note_of(open) {
             note.kind = "unknown";
+        }
+    }
+
+    /// A restricted caller learns the removed alias only if it is in one of the caller's domains.
+    pub(super) fn note_deferral(&mut self, open: &Open, deferred: &DeferredAlias) {
+        let Some(explanation) = &mut self.explanation else {
+            return;
+        };
+        let request = explanation.request;
+        let domain = deferred.address.rsplit('@').next().unwrap_or_default();
+        let alias = match !request.is_restricted || request.domains.iter().any(|it| it == domain) {
+            true => deferred.address.as_str(),
+            false => "an alias",
+        };
+        let seconds = i64::try_from(deferred.until_ms / 1000).unwrap_or_default();
+        let until = jiff::Timestamp::from_second(seconds).unwrap_or_default();
+        if let Some(note) = explanation.notes.get_mut(&key(open)) {
+            note.kind = "deferred";
+            note.detail = format!("until {until}, because an import has removed {alias}");
         }
     }
 

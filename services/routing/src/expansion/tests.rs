@@ -5,9 +5,9 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// A directory of example.org: accounts by number, aliases by targets.
+/// A directory of example.org: accounts by number, aliases by targets; and when deferrals end.
 #[derive(Default)]
-struct Directory(HashMap<String, Entry>);
+struct Directory(HashMap<String, Entry>, HashMap<String, u64>);
 
 impl Directory {
     fn account(mut self, address: &str, account: u64, state: AccountState) -> Self {
@@ -48,6 +48,11 @@ impl Directory {
         self
     }
 
+    fn deferred(mut self, address: &str, until_ms: u64) -> Self {
+        self.1.insert(address.into(), until_ms);
+        self
+    }
+
     fn lookup(&self, address: &str) -> LookupResponse {
         if let Some(domain) = address.strip_suffix('@') {
             let accounts = self.0.values().filter_map(|entry| match entry {
@@ -69,6 +74,10 @@ impl Directory {
             domain_is_local: address.ends_with("@example.org") || !organisation.is_empty(),
             organisation,
             entry: self.0.get(address).cloned(),
+            deferred: self.1.get(address).map(|&until_ms| DeferredAlias {
+                address: address.into(),
+                until_ms,
+            }),
             ..LookupResponse::default()
         }
     }
@@ -144,6 +153,64 @@ fn resolve_with(rules: &Rules, directory: &Directory, to: &str, relay: Relay) ->
 
 fn resolve(to: &str) -> String {
     resolve_with(&rules(), &directory(), to, Relay::Denied)
+}
+
+#[test]
+fn a_deferral_replaces_only_the_catch_all_and_the_refusal() {
+    let (alice, bob) = ("alice@example.org>1", "bob@example.org>2");
+    let deferred = removed_alias().to_string();
+    let deferred = deferred.as_str();
+    let common = || {
+        directory()
+            .deferred("sales@example.org", u64::MAX)
+            .deferred("expired@example.org", 1)
+            .deferred("al+shop@example.org", u64::MAX)
+            .deferred("postmaster@example.org", u64::MAX)
+            .alias("emptied@example.org", &[])
+            .deferred("emptied@example.org", u64::MAX)
+            .alias("info@example.org", &["sales@example.org"])
+            .alias("all@example.org", &["sales@example.org", "al@example.org"])
+    };
+    let unknown = unknown_user().to_string();
+    for (directory, otherwise) in [
+        (common(), unknown.as_str()),
+        (common().alias("@example.org", &["bob@example.org"]), bob),
+        (common().deferred("@example.org", u64::MAX), deferred),
+    ] {
+        for (local_part, expected) in [
+            ("sales", deferred),
+            ("sales+tag", deferred),
+            ("info", deferred),
+            ("emptied", deferred),
+            ("all", alice),
+            ("al+shop", alice),
+            ("postmaster", alice),
+            ("expired", otherwise),
+            ("stranger", otherwise),
+        ] {
+            let to = format!("{local_part}@example.org");
+            let found = resolve_with(&rules(), &directory, &to, Relay::Denied);
+            assert_eq!(found, expected, "{to}, otherwise {otherwise}");
+        }
+    }
+}
+
+#[test]
+fn a_deferral_is_explained_with_its_end() {
+    let directory = directory().deferred("sales@example.org", 4_102_444_800_500);
+    let request = postino_proto::routing::v1::ExplainAddressRequest::default();
+    let (rules, recipient) = (rules(), "sales@example.org".parse::<Recipient>().unwrap());
+    let mut expansion = Expansion::new(&rules, &recipient, Relay::Allowed);
+    expansion.explain(&request);
+    while let Step::Lookup(address) = expansion.step() {
+        expansion.answer(directory.lookup(&address));
+    }
+    let step = expansion.lines().remove(0).step;
+    let detail = "until 2100-01-01T00:00:00Z, because an import has removed sales@example.org";
+    assert_eq!(
+        (step.kind.as_str(), step.detail.as_str()),
+        ("deferred", detail)
+    );
 }
 
 #[test]

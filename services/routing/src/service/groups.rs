@@ -13,7 +13,7 @@ use super::RoutingService;
 use super::blocks::Blocks;
 use crate::directory::{Directory, DirectoryUnavailable};
 use crate::dns::Dns;
-use crate::expansion::{Relay, Step};
+use crate::expansion::{Relay, Step, removed_alias};
 
 /// A page ends once forwarding has raised its targets above this number.
 const PAGE_TARGETS: usize = 2_000;
@@ -86,7 +86,8 @@ impl<R: Directory, D: Dns> RoutingService<R, D> {
                     page.targets.extend(targets);
                     page.withheld.extend(findings.withheld);
                 }
-                Step::Refused(reply) if reply.code() < 500 => {
+                // The other members must not wait days for a removed alias.
+                Step::Refused(reply) if reply.code() < 500 && reply != removed_alias() => {
                     return Err(DirectoryUnavailable(reply.to_string()));
                 }
                 Step::Refused(reply) => {

@@ -46,6 +46,7 @@ impl Directory for Entries {
             send_only: false,
             domain_senders: Vec::new(),
             no_domains: false,
+            deferred: None,
             stale: false,
             domain_is_local: address.ends_with("@example.org"),
             entry,

@@ -404,6 +404,12 @@ impl Admin for GeneralAdmin {
         let command = RemoveAliasCommand {
             domain: folded.domain,
             local_part: folded.local_part,
+            defer_ms: if request.defer {
+                aliases::DEFERRAL_MS
+            } else {
+                0
+            },
+            only_imported: request.only_imported,
         };
         self.control(&group, Kind::RemoveAlias(command)).await?;
         in_force().await;

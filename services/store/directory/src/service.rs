@@ -11,7 +11,7 @@ use postino_store_request::lookup::account_entry;
 use postino_store_request::outside;
 use postino_store_state::model::directory::{self, AddressRow, DomainRow};
 use postino_store_state::model::{
-    Rows, addresses, domain_limits, domain_sending, groups, organisations, split,
+    Rows, addresses, deferred_aliases, domain_limits, domain_sending, groups, organisations, split,
 };
 use postino_types::ShardId;
 use tokio::time::Instant;
@@ -157,6 +157,14 @@ fn lookup(
             None => groups::find(rows, space, account)?.map(|it| Entry::Group(it.into_answer())),
         },
     };
+    let is_vacant = match &entry {
+        Some(Entry::Alias(alias)) => alias.targets.is_empty(),
+        other => other.is_none(),
+    };
+    let deferred = match is_vacant {
+        true => deferred_aliases::covering(rows, space, (domain, local_part))?,
+        false => None,
+    };
     let sending = domain_sending::covering(rows, space, (domain, &alias_of))?;
     Ok(LookupResponse {
         organisation: organisations::of_domain(rows, space, domain)?,
@@ -169,6 +177,7 @@ fn lookup(
         no_domains: false,
         domain_is_local: true,
         entry,
+        deferred,
         split: split::covering(rows, space, (domain, &alias_of))?,
     })
 }

@@ -255,6 +255,8 @@ pub const PACKED_RUNS: u32 = 8;
 pub const METADATA: u32 = 8;
 /// The level at which `SetAlias` can depend on the alias's current targets.
 const ALIAS_MEMBERS: u32 = 9;
+/// The level at which an alias is marked as imported, and a removed one can defer its mail.
+const IMPORTED_ALIASES: u32 = 14;
 /// The level that brings the index of aliases, `DirectoryReads`, and imports of accounts in bulk.
 pub const LARGE_DIRECTORY: u32 = 9;
 /// The level at which the targets of aliases and forwarding follow their account or group.
@@ -450,6 +452,11 @@ fn own_level(kind: &Kind) -> u32 {
         Kind::SetSendGrant(it) => highest(ORGANISATIONS, &[(it.across, DOMAIN_SETS)]),
         Kind::PutGroup(it) => highest(ORGANISATIONS, &[(it.senders_from_source, SOURCE_GROUPS)]),
         Kind::SetAlias(it) => highest(LOWEST, &[(!it.if_targets.is_empty(), ALIAS_MEMBERS)]),
+        Kind::RemoveAlias(it) => highest(
+            LOWEST,
+            &[(it.defer_ms != 0 || it.only_imported, IMPORTED_ALIASES)],
+        ),
+        Kind::MarkImported(_) => IMPORTED_ALIASES,
         Kind::RecordAct(it) => highest(AUDIT, &[(it.bulk, BULK_AUDIT)]),
         Kind::AppendEvents(it) => highest(
             TRACKING,
@@ -569,7 +576,6 @@ fn own_level(kind: &Kind) -> u32 {
         | Kind::RemoveDomain(_)
         | Kind::ActivateAccount(_)
         | Kind::CloseAccount(_)
-        | Kind::RemoveAlias(_)
         | Kind::AllocateNode(_)
         | Kind::RecordNode(_)
         | Kind::RecordReplicas(_)
@@ -873,6 +879,29 @@ mod tests {
             });
             assert_eq!(needed(&kind), 14);
             assert_eq!(encode(kind)[..], [1, 0xc2, 2, 3, tag, 0x2b, 1]);
+        }
+    }
+
+    #[test]
+    fn the_commands_for_imported_aliases_are_golden_and_need_level_14() {
+        let removal = |defer_ms, only_imported| {
+            Kind::RemoveAlias(proto::RemoveAliasCommand {
+                defer_ms,
+                only_imported,
+                ..Default::default()
+            })
+        };
+        let addresses = vec!["a@b".to_owned()];
+        let mark = Kind::MarkImported(proto::MarkImportedCommand { addresses });
+        let table: [(Kind, u32, &[u8]); 4] = [
+            (removal(0, false), 1, b"\x01\xba\x03\x00"),
+            (removal(5, false), 14, b"\x01\xba\x03\x02\x18\x05"),
+            (removal(0, true), 14, b"\x01\xba\x03\x02\x20\x01"),
+            (mark, 14, b"\x01\xa2\x19\x05\x0a\x03a@b"),
+        ];
+        for (kind, level, bytes) in table {
+            assert_eq!(needed(&kind), level, "{kind:?}");
+            assert_eq!(&encode(kind)[..], bytes);
         }
     }
 

@@ -92,6 +92,8 @@ impl DirectoryChanges {
         let splits = crate::model::records::name(RecordKind::Cluster.into(), &splits);
         let sending = crate::model::domain_sending::record_key("");
         let sending = crate::model::records::name(RecordKind::Cluster.into(), &sending);
+        let deferred = crate::model::deferred_aliases::PREFIX;
+        let deferred = crate::model::records::name(RecordKind::Cluster.into(), deferred);
         let (mut has_principals, mut written) = (false, Vec::new());
         for (key, value) in writes {
             has_principals |= matches!(key.get(skip), Some(&(ACCOUNT | GROUP)));
@@ -137,6 +139,8 @@ impl DirectoryChanges {
                 [RECORD, name @ ..] if name.starts_with(&scripts) => all_changed = true,
                 [RECORD, name @ ..] if name.starts_with(&splits) => all_changed = true,
                 [RECORD, name @ ..] if name.starts_with(&sending) => all_changed = true,
+                // A deferral also covers the aliases that led to the removed one.
+                [RECORD, name @ ..] if name.starts_with(&deferred) => all_changed = true,
                 [RECORD, _, _, _, _, key @ ..] => changed.push(slot(key)),
                 _ => {}
             }

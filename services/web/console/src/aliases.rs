@@ -98,6 +98,10 @@ pub(crate) async fn change_alias(
 #[utoipa::path(delete, path = "/api/admin/aliases/{address}", params(("address" = String, Path)),
     responses((status = 204, description = "Removed")))]
 pub(crate) async fn remove_alias(Admin(admin): Admin, Named(address): Named) -> Done {
-    admin.remove_alias(RemoveAliasRequest { address }).await?;
+    let request = RemoveAliasRequest {
+        address,
+        ..RemoveAliasRequest::default()
+    };
+    admin.remove_alias(request).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -162,6 +162,7 @@ impl Node {
             send_only: false,
             domain_senders: Vec::new(),
             no_domains: false,
+            deferred: None,
             stale: false,
             domain_is_local: true,
             entry: (address == "alice@example.org").then_some(Entry::Account(entry)),

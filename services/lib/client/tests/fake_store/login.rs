@@ -42,6 +42,7 @@ fn account(state: AccountState) -> LookupResponse {
         send_only: false,
         domain_senders: Vec::new(),
         no_domains: false,
+        deferred: None,
         stale: false,
         domain_is_local: true,
         entry: Some(Entry::Account(entry)),

@@ -106,6 +106,7 @@ pub(super) const TABLE: &[Row] = &[
     ("/postino.admin.v1.Bulk/FindNames", &[ADMIN, STORE]),
     ("/postino.admin.v1.Bulk/GetPasswordHashes", &[ADMIN, STORE]),
     ("/postino.admin.v1.Bulk/ListMappings", &[ADMIN, STORE]),
+    ("/postino.admin.v1.Bulk/MarkImported", &[ADMIN, STORE]),
     ("/postino.admin.v1.DeletedMail/ListDeletedMail", &[ADMIN]),
     ("/postino.admin.v1.DeletedMail/ReadDeletedMail", &[ADMIN]),
     ("/postino.admin.v1.DeletedMail/RecoverMail", &[ADMIN]),

@@ -46,6 +46,7 @@ impl Members {
             send_only: false,
             domain_senders: Vec::new(),
             no_domains: false,
+            deferred: None,
             domain_is_local: address.ends_with(".test"),
             entry,
             stale: self.stale,

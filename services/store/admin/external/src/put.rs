@@ -299,6 +299,7 @@ impl Writer<'_> {
         let command = RemoveAliasCommand {
             domain: alias.domain,
             local_part: alias.local_part,
+            ..Default::default()
         };
         match self.propose(Kind::RemoveAlias(command)).await {
             Err(status) if status.code() == Code::NotFound => Ok(()),

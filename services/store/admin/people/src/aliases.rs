@@ -28,6 +28,10 @@ use tonic::{Code, Request, Response, Status};
 
 use crate::PeopleAdmin;
 
+/// For how long the mail of an alias that an import has removed is deferred. Senders retry for 4 to 5 days (RFC 5321
+/// section 4.5.4.1).
+pub const DEFERRAL_MS: u64 = 5 * 24 * 3_600_000;
+
 /// The addresses as they are stored, each once.
 pub fn canonical(targets: &[String]) -> Result<Vec<String>, Status> {
     let (mut seen, mut all) = (HashSet::new(), Vec::new());

@@ -10,9 +10,10 @@ use postino_proto::admin::v1::bulk_server::Bulk;
 use postino_proto::admin::v1::{
     AddAccountsRequest, AddAccountsResponse, BulkAccount, FindNamesRequest, FindNamesResponse,
     GetPasswordHashResponse, GetPasswordHashesRequest, GetPasswordHashesResponse,
-    ListMappingsRequest, ListMappingsResponse,
+    ListMappingsRequest, ListMappingsResponse, MarkImportedRequest, MarkImportedResponse,
 };
-use postino_proto::store::v1::CreateAccountCommand;
+use postino_proto::store::v1::command::Kind;
+use postino_proto::store::v1::{CreateAccountCommand, MarkImportedCommand};
 use postino_store_admin_base::audit::BULK_ACCOUNTS;
 use postino_store_admin_base::directory::credential;
 use postino_store_cluster::control_or_forward;
@@ -21,7 +22,7 @@ use postino_store_directory::bulk;
 use postino_store_raft::Group;
 use postino_store_request::accounts::credential_of;
 use postino_store_request::lookup::{self, addition_in_force};
-use postino_store_request::names::account_address;
+use postino_store_request::names::{account_address, alias_address};
 use tonic::{Code, Request, Response, Status};
 
 use crate::PeopleAdmin;
@@ -148,9 +149,31 @@ impl Bulk for PeopleAdmin {
         request: Request<ListMappingsRequest>,
     ) -> Result<Response<ListMappingsResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, bulk_at.list_mappings);
-        let page = self.shards.read(&group, move |rows, space| {
-            mappings::page(rows, space, &request)
-        });
+        let page = self
+            .shards
+            .read(&group, move |rows, space| match request.deferred {
+                true => mappings::deferred(rows, space, &request, postino_clock::now_ms()),
+                false => mappings::page(rows, space, &request),
+            });
         page.await.map(Response::new)
+    }
+
+    async fn mark_imported(
+        &self,
+        request: Request<MarkImportedRequest>,
+    ) -> Result<Response<MarkImportedResponse>, Status> {
+        let (group, request) = control_or_forward!(self, request, bulk_at.mark_imported);
+        if request.addresses.len() > BULK_ACCOUNTS {
+            let why = format!("a call marks at most {BULK_ACCOUNTS} aliases");
+            return Err(Status::invalid_argument(why));
+        }
+        let mut addresses = Vec::new();
+        for address in &request.addresses {
+            let name = alias_address(address)?;
+            addresses.push(format!("{}@{}", name.local_part, name.domain));
+        }
+        let command = Kind::MarkImported(MarkImportedCommand { addresses });
+        self.shards.propose(&group, command, None).await?;
+        Ok(Response::new(MarkImportedResponse {}))
     }
 }

@@ -259,7 +259,12 @@ fn command(name: &str, replica: &Replica, operands: Operands<'_>) -> Kind {
                 ..Default::default()
             })
         }
-        "remove alias" => Kind::RemoveAlias(RemoveAliasCommand { domain, local_part }),
+        "remove alias" => Kind::RemoveAlias(RemoveAliasCommand {
+            domain,
+            local_part,
+            defer_ms: flag.into(),
+            only_imported: false,
+        }),
         "limits" => {
             let limits = Some(DomainLimits {
                 storage_octets: 10,

@@ -619,8 +619,15 @@ fn golden() -> Vec<(Kind, &'static str)> {
             Kind::RemoveAlias(proto::RemoveAliasCommand {
                 domain: "b".into(),
                 local_part: "a".into(),
+                ..Default::default()
             }),
             "01ba03060a0162120161",
+        ),
+        (
+            Kind::MarkImported(proto::MarkImportedCommand {
+                addresses: vec!["a@b".into()],
+            }),
+            "01a219050a03614062",
         ),
         (
             Kind::AllocateNode(proto::AllocateNodeCommand {

@@ -72,6 +72,9 @@ pub struct AddressRow {
     /// Where an account forwards its mail.
     #[prost(message, optional, tag = "4")]
     pub forward: Option<Forward>,
+    /// An import has listed the alias. Feature level 14.
+    #[prost(bool, tag = "5")]
+    pub imported: bool,
 }
 
 /// Where an account lives.

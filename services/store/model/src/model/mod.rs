@@ -46,6 +46,7 @@
 //! | `account_status` | Directory      | legal holds and removed accounts                        |
 //! | `addresses` |                     | the resolver's lookups in the directory                 |
 //! | `aliases`   | Directory           | aliases by their targets                                |
+//! | `deferred_aliases` | Directory    | removed aliases whose mail is deferred                  |
 //! | `by_subject` | Directory          | grants, groups, rules and audit records by domain       |
 //! | `targets`   | Directory           | who names an address as a target; targets that are gone |
 //! | `domain_limits` | Directory       | the limits and the usage of domains                     |
@@ -69,6 +70,7 @@ pub mod by_subject;
 pub mod catalog;
 pub mod changes;
 pub mod collections;
+pub mod deferred_aliases;
 pub mod directory;
 pub mod documents;
 pub mod domain_limits;

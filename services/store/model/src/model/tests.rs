@@ -636,8 +636,14 @@ fn rows_of_the_directory_are_golden() {
         account: 1,
         targets: vec!["c@d".into()],
         address: "A@b".into(),
+        imported: false,
     };
     check(address, b"\x01\x08\x01\x12\x03c@d\x1a\x03A@b");
+    let imported = directory::AddressRow {
+        imported: true,
+        ..Default::default()
+    };
+    check(imported, b"\x01\x28\x01");
     let account = directory::AccountRow {
         disabled: false,
         address: "A@b".into(),

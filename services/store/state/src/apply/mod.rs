@@ -236,6 +236,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::InitAccounts(command) => accounts::account::init_all(commit, command),
         Kind::IndexAliases(command) => directory::aliases::backfill(commit, &command),
         Kind::IndexTargets(command) => directory::targets::backfill::page(commit, &command),
+        Kind::MarkImported(command) => directory::imported_aliases::mark(commit, &command),
         Kind::ChangeAlias(command) => directory::entries::change_alias(commit, command),
         Kind::SetDomainLimits(command) => directory::domain_limits::set(commit, command),
         Kind::RecordDomainUsage(command) => {

@@ -24,6 +24,7 @@ use crate::model::organisations::{BY_NAME, MEMBER};
 use crate::model::records::RECORD;
 use crate::model::rules::RULES;
 use crate::model::share_links::{BY_AUDIENCE, SHARE_LINK};
+use crate::model::targets::GONE;
 use crate::model::{Range, Rows, Visitor};
 
 /// The most changes that the log keeps, and so that a response reports.
@@ -61,12 +62,13 @@ fn of_key(key: &[u8]) -> Option<Subjects> {
             (ACCOUNT, rest.get(..8))
         }
         ADDRESS | TARGET | BY_NAME => (tag, text),
-        RECORD | BACKFILL => (tag, None),
+        // Gone targets are read only for deferred aliases, which need feature level 14.
+        RECORD | BACKFILL | GONE => (tag, None),
         _ => return None,
     };
     let prefix = name.map(|name| (hash(b'p', class, name), 1 + name.len()));
     let row = match tag {
-        ADDRESS | RECORD | BACKFILL => Some(hash(b'r', tag, rest)),
+        ADDRESS | RECORD | BACKFILL | GONE => Some(hash(b'r', tag, rest)),
         _ => prefix.map(|(subject, _)| subject),
     };
     let table = hash(b't', tag, &[]);
@@ -231,6 +233,7 @@ mod tests {
         check(147, b"x\0a\0", b"p\x93x\0", Some(b"p\x93x\0"));
         check(202, b"x@a\0a\0y\0", b"p\xcax@a\0", Some(b"p\xcax@a\0"));
         check(11, b"\0\0\0\x01a", b"r\x0b\0\0\0\x01a", None);
+        check(141, b"\0a\0x\0", b"r\x8d\0a\0x\0", None);
         check(203, b"", b"r\xcb", None);
         assert_eq!(of_write(b"\x0aaudit").count(), 0);
     }

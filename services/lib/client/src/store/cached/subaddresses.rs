@@ -25,7 +25,10 @@ impl StoreClient {
         }
         let names = subaddress.names();
         let found = self.cached_lookups(names).await?;
-        let listed = found.iter().position(|it| it.entry.is_some());
+        // A deferred alias keeps its subaddresses from the catch-all.
+        let listed = found
+            .iter()
+            .position(|it| it.entry.is_some() || it.deferred.is_some());
         let Some((place, form)) = listed.and_then(|it| Some((it, subaddress.plus_form(it)?)))
         else {
             return Ok(None);

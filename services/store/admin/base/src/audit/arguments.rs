@@ -69,6 +69,12 @@ impl Arguments for GetPasswordHashesRequest {
     }
 }
 
+impl Arguments for MarkImportedRequest {
+    fn arguments(&self) -> Vec<AuditArgument> {
+        bulk_arguments(&Vec::from_iter(self.addresses.iter().map(String::as_str)))
+    }
+}
+
 impl Arguments for AddProviderRequest {
     fn arguments(&self) -> Vec<AuditArgument> {
         let mut all = vec![argument("domain", &self.domain)];

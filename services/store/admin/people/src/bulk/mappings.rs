@@ -7,7 +7,9 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_request::lookup::account_entry;
 use postino_store_request::{names, outside};
 use postino_store_state::model::directory::{self, AddressRow};
-use postino_store_state::model::{Flow, Rows, aliases, decode, external, records, targets};
+use postino_store_state::model::{
+    Flow, Rows, aliases, decode, deferred_aliases, external, records, targets,
+};
 use prost::Message as _;
 use tonic::Status;
 
@@ -54,6 +56,30 @@ pub(super) fn page(
     Ok(page)
 }
 
+/// A page of the domain's removed aliases whose mail is deferred at `now_ms`.
+pub(super) fn deferred(
+    rows: &impl Rows,
+    space: Space,
+    request: &ListMappingsRequest,
+    now_ms: u64,
+) -> Result<ListMappingsResponse, Status> {
+    let domain = names::domain(&request.domain)?;
+    // The cursor is a folded address, which need not parse.
+    let after = request.after.rsplit_once('@').map(|it| it.0);
+    let (found, next) =
+        deferred_aliases::page(rows, space, &domain, after, now_ms).map_err(broken)?;
+    let address = |local_part: String| format!("{local_part}@{domain}");
+    let mappings = found.into_iter().map(|record| AddressMapping {
+        address: address(record.key),
+        ..AddressMapping::default()
+    });
+    Ok(ListMappingsResponse {
+        mappings: mappings.collect(),
+        next: next.map(address).unwrap_or_default(),
+        managed: false,
+    })
+}
+
 /// `None` for a group, and for an account that the request does not ask for.
 fn mapping(
     rows: &impl Rows,
@@ -66,6 +92,7 @@ fn mapping(
     let mut found = AddressMapping {
         address: row.address.clone(),
         account: row.account != 0,
+        imported: row.imported,
         targets: [live.clone(), targets::gone_addresses(rows, space, row)?].concat(),
         ..AddressMapping::default()
     };

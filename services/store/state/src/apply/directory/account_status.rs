@@ -147,9 +147,11 @@ fn restore(commit: &mut Commit<'_>, id: u64, status: AccountStatus) -> Outcome<(
         targets: Vec::new(),
         address: row.address.clone(),
         forward: removal.forward,
+        imported: false,
     };
     domain_limits::admit(commit, &row.domain, 1)?;
     entries::insert(commit, &address, &row)?;
+    super::imported_aliases::end_deferral(commit, (&row.domain, &row.local_part))?;
     targets::holder_restored(commit, id, &row.address)?;
     super::split::restore(commit, id, &row.domain)?;
     super::external::note(commit, id, |it| it.set_adoption(Adoption::Refused))?;

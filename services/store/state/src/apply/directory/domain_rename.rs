@@ -80,6 +80,7 @@ fn begin(commit: &mut Commit<'_>, from: &str, to: &str) -> Outcome<()> {
     forwards::set_domain_alias(commit, alias(from, to))?;
     super::grants::follow_domain(commit, from, to)?;
     super::groups::removed::follow_domain(commit, from, Some(to))?;
+    super::imported_aliases::follow_domain(commit, from, Some(to))?;
     super::domain_limits::follow_domain(commit, from, to)?;
     super::suspension::mark_domain(commit, to, old.suspended)?;
     copy_records(commit, from, to)?;

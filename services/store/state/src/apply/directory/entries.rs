@@ -24,7 +24,7 @@ use postino_proto::store::v1::{
 use postino_store_db::Family;
 
 use super::names::former;
-use super::{domain_limits, targets};
+use super::{domain_limits, imported_aliases, targets};
 use crate::apply::batch::commit::{Commit, Outcome, refuse};
 use crate::model::directory::{self, AccountRow, AddressRow, ControlRow, DomainRow, NodeRow};
 use crate::model::targets::Referrer;
@@ -147,6 +147,7 @@ pub(in crate::apply) fn remove_domain(
     super::split::forget(commit, &command.domain)?;
     super::domain_sending::forget(commit, &command.domain)?;
     super::groups::removed::follow_domain(commit, &command.domain, None)?;
+    imported_aliases::follow_domain(commit, &command.domain, None)?;
     super::acme::forget(commit, &command.domain)?;
     super::records::delete(commit, RecordKind::Dkim, &command.domain)?;
     super::records::delete(commit, RecordKind::Sieve, &command.domain)?;
@@ -185,9 +186,8 @@ pub(in crate::apply) fn create_account(
     commit.put(Family::Directory, directory::control(space), &control);
     let address = AddressRow {
         account: id,
-        targets: Vec::new(),
         address: command.address.clone(),
-        forward: None,
+        ..AddressRow::default()
     };
     let row = AccountRow {
         address: command.address,
@@ -426,6 +426,7 @@ pub(in crate::apply) fn set_alias(commit: &mut Commit<'_>, command: SetAliasComm
     targets::claim(commit, name)?;
     if command.if_targets.is_empty() {
         targets::stored::forget_gone(commit, &Referrer::alias(name), |_| true)?;
+        imported_aliases::unmark(commit, name)?;
     }
     put_alias(commit, command)
 }
@@ -457,7 +458,7 @@ pub(in crate::apply) fn change_alias(
     put_alias(commit, alias)
 }
 
-/// Writes an alias, and keeps its gone targets.
+/// Writes an alias, and keeps its gone targets and its mark.
 pub(super) fn put_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Outcome {
     commit.domain(&command.domain)?;
     let old = commit.address(&command.domain, &command.local_part)?;
@@ -467,6 +468,7 @@ pub(super) fn put_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
         return Err(refuse(RefusalKind::FailedPrecondition, ALIAS_CHANGED));
     }
     let before = targets::alias_holder(commit, name)?;
+    let imported = old.as_ref().is_some_and(|old| old.imported);
     match old {
         Some(taken) if taken.account != 0 => {
             let message = match groups::find(&commit.rows, commit.space(), taken.account)? {
@@ -485,6 +487,7 @@ pub(super) fn put_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
         targets: command.targets,
         forward: None,
         address: command.address,
+        imported,
     };
     let key = directory::address(commit.space(), &command.domain, &command.local_part);
     commit.put(Family::Directory, key, &row);
@@ -497,25 +500,42 @@ pub(super) fn put_alias(commit: &mut Commit<'_>, command: SetAliasCommand) -> Ou
     Ok(Answer::Done(Done {}))
 }
 
+/// Removes an alias, and starts or ends the deferral of its mail.
 pub(in crate::apply) fn remove_alias(
     commit: &mut Commit<'_>,
     command: &RemoveAliasCommand,
 ) -> Outcome {
-    let address = commit.address(&command.domain, &command.local_part)?;
+    let name = (command.domain.as_str(), command.local_part.as_str());
+    match commit.address(name.0, name.1)? {
+        Some(row) if command.only_imported && row.account == 0 && !row.imported => {
+            let why = "no import has made the alias; postino alias remove removes it";
+            return Err(refuse(RefusalKind::FailedPrecondition, why));
+        }
+        None if command.defer_ms == 0 && imported_aliases::is_deferred(commit, name)? => {}
+        _ => delete_alias(commit, name)?,
+    }
+    match command.defer_ms {
+        0 => imported_aliases::end_deferral(commit, name)?,
+        ttl_ms => imported_aliases::defer(commit, name, ttl_ms)?,
+    }
+    Ok(Answer::Done(Done {}))
+}
+
+/// Deletes the alias at a domain and a folded local part, and sets aside the targets that lead to it.
+pub(super) fn delete_alias(commit: &mut Commit<'_>, name: (&str, &str)) -> Outcome<()> {
+    let address = commit.address(name.0, name.1)?;
     let Some(alias) = address.filter(|address| address.account == 0) else {
         return Err(refuse(RefusalKind::NotFound, "there is no such alias"));
     };
-    let name = (command.domain.as_str(), command.local_part.as_str());
     let owner = former::take_owner(commit, name)?;
     if let Some(owner) = owner {
         targets::former_released(commit, name, owner)?;
     }
     targets::alias_removed(commit, name, &alias, owner.is_some())?;
     super::aliases::unindex(commit, name, &alias.targets);
-    let key = directory::address(commit.space(), &command.domain, &command.local_part);
+    let key = directory::address(commit.space(), name.0, name.1);
     commit.rows.delete(Family::Directory, key);
-    commit.count_address(&command.domain, |count| count.saturating_sub(1))?;
-    Ok(Answer::Done(Done {}))
+    commit.count_address(name.0, |count| count.saturating_sub(1))
 }
 
 /// Gives a node its id: from the log's index, higher than any before, so never used again.

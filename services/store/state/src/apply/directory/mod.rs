@@ -3,6 +3,7 @@
 //! | Topic                                | Modules                                    |
 //! |--------------------------------------|--------------------------------------------|
 //! | domains, accounts and aliases        | `entries`                                  |
+//! | aliases that imports list or remove  | `imported_aliases`                         |
 //! | restorable removals and legal holds  | `account_status`                           |
 //! | display names and renames            | `names`, `domain_rename`, `past_holders`   |
 //! | groups, forwarding and their targets | `groups`, `forwards`, `aliases`, `targets` |
@@ -28,6 +29,7 @@ pub(super) mod external;
 pub(super) mod forwards;
 pub(super) mod grants;
 pub(super) mod groups;
+pub(super) mod imported_aliases;
 pub(super) mod names;
 pub(super) mod organisations;
 mod past_holders;

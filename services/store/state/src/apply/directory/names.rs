@@ -4,8 +4,8 @@ pub(super) mod former;
 
 use postino_proto::store::v1::command_answer::Result as Answer;
 use postino_proto::store::v1::{
-    AccountProfile, AccountState, Done, RefusalKind, RemoveAliasCommand, RenameAccountCommand,
-    SetAccountKindCommand, SetAccountNameCommand, SetSendingLimitCommand,
+    AccountProfile, AccountState, Done, RefusalKind, RenameAccountCommand, SetAccountKindCommand,
+    SetAccountNameCommand, SetSendingLimitCommand,
 };
 use postino_store_db::Family;
 
@@ -164,8 +164,7 @@ pub(super) fn remove_own_alias(
         return Ok(false);
     }
     targets::redirect(commit, name, owner)?;
-    let (domain, local_part) = (name.0.to_owned(), name.1.to_owned());
-    entries::remove_alias(commit, &RemoveAliasCommand { domain, local_part })?;
+    entries::delete_alias(commit, name)?;
     Ok(true)
 }
 

@@ -20,7 +20,7 @@ pub(super) mod stored;
 
 use std::collections::BTreeSet;
 
-use postino_proto::store::v1::{AccountState, GoneTarget, RemoveAliasCommand};
+use postino_proto::store::v1::{AccountState, GoneTarget};
 use postino_store_db::Family;
 
 use super::past_holders;
@@ -190,7 +190,7 @@ pub(super) fn holder_erased(commit: &mut Commit<'_>, holder: u64) -> Outcome<()>
         if let Referrer::Alias(domain, local_part) = referrer
             && aliases::former_owner(&commit.rows, space, (&domain, &local_part))? == Some(holder)
         {
-            super::entries::remove_alias(commit, &RemoveAliasCommand { domain, local_part })?;
+            super::entries::delete_alias(commit, (&domain, &local_part))?;
         }
     }
     stored::change(commit, &Referrer::Account(holder), |_, live, gone| {
@@ -320,6 +320,7 @@ pub(super) fn alias_changed(commit: &mut Commit<'_>, name: Name<'_>, before: u64
 /// the same account as before. If the alias was working, they also return for anything but a personal account
 /// that is newer than the removal: a role address may change hands, and a group may replace a list.
 pub(super) fn taken(commit: &mut Commit<'_>, name: Name<'_>) -> Outcome<()> {
+    super::imported_aliases::end_deferral(commit, name)?;
     if !are_following(commit) || name.1.is_empty() {
         return Ok(());
     }

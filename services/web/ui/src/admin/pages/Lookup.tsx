@@ -35,6 +35,7 @@ export const kinds = messages("lookupKinds", {
   remote: "Remote address",
   "old-server": "Old server",
   unknown: "No such address",
+  deferred: "Deferred",
   loop: "Loop",
   repeated: "Also reached another way",
   hidden: "Outside your domains",

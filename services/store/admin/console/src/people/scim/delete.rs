@@ -109,7 +109,11 @@ impl Session {
                 admin
                     .control(
                         &self.group,
-                        Kind::RemoveAlias(RemoveAliasCommand { domain, local_part }),
+                        Kind::RemoveAlias(RemoveAliasCommand {
+                            domain,
+                            local_part,
+                            ..Default::default()
+                        }),
                     )
                     .await?;
             }

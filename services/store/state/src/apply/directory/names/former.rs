@@ -1,7 +1,7 @@
 //! The aliases that renames leave. Such an alias belongs to its account or group, and never reaches a later
 //! owner of its target. A name is a domain and a folded local part.
 
-use postino_proto::store::v1::{RemoveAliasCommand, SetAliasCommand};
+use postino_proto::store::v1::SetAliasCommand;
 use postino_store_db::Family;
 
 use crate::apply::batch::commit::{Commit, Outcome};
@@ -75,7 +75,7 @@ pub(in crate::apply) fn drop_others(
     for (domain, local_part) in aliases::names(&commit.rows, space, target, usize::MAX)? {
         let former = aliases::former_owner(&commit.rows, space, (&domain, &local_part))?;
         if former.is_some_and(|former| former != owner) {
-            entries::remove_alias(commit, &RemoveAliasCommand { domain, local_part })?;
+            entries::delete_alias(commit, (&domain, &local_part))?;
         }
     }
     Ok(())

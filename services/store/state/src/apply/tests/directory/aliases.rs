@@ -62,7 +62,11 @@ fn the_backfill_and_changes_during_it_give_a_complete_index() {
     assert_eq!(row(bench.space.key().u8(203)), b"\x01"[..]);
 
     let (domain, local_part) = ("a".into(), "k".into());
-    bench.done(Kind::RemoveAlias(RemoveAliasCommand { domain, local_part }));
+    bench.done(Kind::RemoveAlias(RemoveAliasCommand {
+        domain,
+        local_part,
+        ..Default::default()
+    }));
     bench.done(set("m", &["bob@a"]));
     bench.done(domain_alias(""));
     assert!(of(&bench, "ann@a").is_empty() && of(&bench, "a").is_empty());

@@ -174,6 +174,7 @@ fn an_address_is_account_or_alias() {
         Kind::RemoveAlias(RemoveAliasCommand {
             domain: "example.org".into(),
             local_part: local_part.into(),
+            ..Default::default()
         })
     };
     assert_eq!(bench.refused(remove("a")), RefusalKind::NotFound);
@@ -215,6 +216,7 @@ fn a_domain_stays_while_it_has_addresses() {
     bench.done(Kind::RemoveAlias(RemoveAliasCommand {
         domain: domain(),
         local_part: String::new(),
+        ..Default::default()
     }));
     bench.done(remove());
     assert_eq!(bench.refused(remove()), RefusalKind::NotFound);

@@ -1,6 +1,7 @@
 //! Targets that follow their account or group, and the limits of domains.
 
 mod domain_rename;
+mod imported;
 mod members;
 
 use super::*;
@@ -50,7 +51,11 @@ fn alias(address: &str, to: &str) -> Kind {
 
 fn unalias(address: &str) -> Kind {
     let (domain, local_part) = split(address);
-    Kind::RemoveAlias(RemoveAliasCommand { domain, local_part })
+    Kind::RemoveAlias(RemoveAliasCommand {
+        domain,
+        local_part,
+        ..Default::default()
+    })
 }
 
 fn group(group: u64, address: &str) -> Kind {

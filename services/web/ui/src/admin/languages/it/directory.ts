@@ -34,6 +34,7 @@ export const lookupKinds: ConsoleTexts["lookupKinds"] = {
   remote: "Indirizzo remoto",
   "old-server": "Vecchio server",
   unknown: "Indirizzo inesistente",
+  deferred: "Rinviato",
   loop: "Ciclo",
   repeated: "Raggiunto anche per altra via",
   hidden: "Fuori dai tuoi domini",
