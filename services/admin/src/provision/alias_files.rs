@@ -39,6 +39,7 @@ impl AliasFiles {
             let file = postino_roster::read_aliases(&bytes, &arguments.columns);
             let file = file.map_err(|problem| unreadable(path, &problem))?;
             if arguments.mirror
+                && !arguments.yes
                 && let Some(problem) = check_line_end(&bytes).err().or(file.context.doubt.clone())
             {
                 return Err(mirror::refusal(path, &problem));

@@ -20,7 +20,10 @@ const OTHER_DOMAINS: usize = 20;
 
 /// The error for a file that may be incomplete.
 pub(super) fn refusal(file: &Path, problem: &Problem) -> AdminError {
-    AdminError::Input(format!("{}; nothing was changed", problem.in_file(file)))
+    let why = problem.in_file(file);
+    AdminError::Input(format!(
+        "{why}; nothing was changed. If the file is complete, pass --yes"
+    ))
 }
 
 /// The error for a file without a valid entry. `cause` is why its first line was skipped.

@@ -68,7 +68,7 @@ pub struct AccountImportArgs {
     /// Also create the accounts that were removed here, such as those of a trial import.
     #[arg(long)]
     recreate_removed: bool,
-    /// Do not ask before an account replaces an alias.
+    /// Do not ask before an account replaces an alias, and accept a file that looks truncated.
     #[arg(long, requires = "mirror")]
     yes: bool,
     /// Print the report and change nothing.
@@ -86,7 +86,7 @@ pub struct AliasImportArgs {
     /// Also remove the aliases and forwarding that the files lack, in the domains of their entries' names.
     #[arg(long)]
     mirror: bool,
-    /// Do not ask before the removals, and allow any number of them.
+    /// Do not ask before the removals, allow any number of them, and accept files that look truncated.
     #[arg(long, requires = "mirror")]
     yes: bool,
     /// The domain of names that have none (myorigin in Postfix), and of addresses at localhost.
@@ -175,7 +175,7 @@ pub(crate) async fn import_accounts(
     let file = read_accounts(target, &bytes, &options, &mut inventory).await?;
     let file = file.map_err(|problem| unreadable(&arguments.file, &problem))?;
     report.add_notes(&file.notes);
-    if arguments.mirror {
+    if arguments.mirror && !arguments.yes {
         let checked = postino_roster::check_line_end(&bytes);
         checked.map_err(|problem| mirror::refusal(&arguments.file, &problem))?;
     }

@@ -56,7 +56,7 @@ pub struct AliasContext {
     pub lines: u64,
     /// The names of the rows that are turned off.
     pub inactive: Vec<String>,
-    /// The words of the skipped lines, in lower case.
+    /// The words of the skipped lines, and of rows that a quote may hide, in lower case.
     pub skipped_names: Vec<String>,
     /// Why entries may be missing although no line is skipped.
     pub doubt: Option<Problem>,

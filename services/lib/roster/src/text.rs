@@ -20,7 +20,7 @@ pub fn check_line_end(bytes: &[u8]) -> Result<(), Problem> {
         None | Some("" | "\u{1a}") => Ok(()),
         Some(_) => Err(Problem::new(
             text.lines().count() as u64,
-            "the line has no line end, so the file may be truncated; if it is complete, add one",
+            "the line has no line end, so the file may be truncated",
         )),
     }
 }

@@ -7,6 +7,7 @@ use crate::accounts::csv::{ADDRESS, SWALLOWED};
 use crate::exchange::{self, proxies};
 use crate::status::{self, is_among};
 use crate::table::{self, Record, Table, Vocabulary, bare_address, trimmed};
+use crate::text::names_in;
 use crate::{Field, Mapping, Notes, Problem, Remedy};
 
 const HEADINGS: [(Field, &str); 10] = [
@@ -71,8 +72,12 @@ pub(super) fn entries(
                 .cells()
                 .any(|(_, cell)| cell.lines().skip(1).any(is_row))
     };
-    let swallowing = table.rows.iter().find(swallows);
-    context.doubt = swallowing.map(|row| Problem::new(row.line, SWALLOWED));
+    for row in table.rows.iter().filter(swallows) {
+        let doubt = || Problem::new(row.line, SWALLOWED);
+        context.doubt.get_or_insert_with(doubt);
+        let names = row.cells().flat_map(|(_, cell)| names_in(cell));
+        context.skipped_names.extend(names);
+    }
     context.is_csv = true;
     if let Some(columns) = recipients::Columns::of(&table)? {
         return Ok(joined(columns.entries(&table, notes)));

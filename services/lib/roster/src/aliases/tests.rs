@@ -104,6 +104,12 @@ fn every_repeated_column_is_read() {
 
 #[test]
 fn a_file_that_may_hide_entries_says_so() {
+    let hidden = read_aliases(
+        b"alias,target\na@x.test,\"b@x.test\nc@x.test,d@x.test\n",
+        &[],
+    );
+    let names = hidden.unwrap().context.skipped_names;
+    assert!(names.contains(&"c@x.test".to_owned()), "{names:?}");
     let doubt = |text: &str| {
         let file = read_aliases(text.replace('@', "@example.org").as_bytes(), &[]).unwrap();
         file.context.doubt.map(|it| it.line)

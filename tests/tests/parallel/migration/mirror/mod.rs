@@ -155,7 +155,8 @@ async fn doubtful_files_remove_nothing(postino: &Postino) -> Result<()> {
         ("~/few ~/empty --mirror --yes", 1, "has no valid entry"),
         ("~/few ~/error --mirror --yes", 1, "no valid entry (line 1"),
         ("~/few ~/absent --mirror --yes", 1, "absent"),
-        ("~/few ~/cut --mirror --yes", 1, "may be truncated"),
+        ("~/few ~/cut --mirror", 1, "may be truncated"),
+        ("~/few ~/cut --mirror --yes --dry-run", 0, "x@far.te"),
         ("~/few --mirror", 1, "would remove 29 of 30"),
         (
             "~/few --mirror --dry-run",
