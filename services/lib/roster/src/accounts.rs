@@ -1,6 +1,8 @@
 //! Detects the format of an account file, and checks its rows.
 
 pub(crate) mod csv;
+mod digests;
+mod limits;
 mod passwd;
 mod password;
 pub(crate) mod profile;
@@ -93,6 +95,8 @@ struct Row {
     scheme: Option<String>,
     quota: Option<Quota>,
     disabled: bool,
+    /// A limit on the login that Postino cannot apply. It disables the account.
+    limit: Option<Problem>,
     display_name: String,
     kind: AccountKind,
 }
@@ -109,7 +113,11 @@ pub fn read_accounts(
     let text = decode(bytes)?;
     let (mut accounts, mut first_lines) = (Vec::new(), HashMap::new());
     let mut doubts = unlabelled::Doubts::default();
+    let mut census = digests::Census::default();
     for row in rows(&text, options, &mut notes)? {
+        if password::is_bare(&row, options) {
+            census.add(row.line, row.password.expose());
+        }
         let account = match check(&row, options, hosts) {
             Ok(account) => account,
             Err(problem) => {
@@ -144,8 +152,10 @@ pub fn read_accounts(
         if let (Layout::Unlabelled(column), None) = (row.layout, &options.scheme) {
             doubts.add(&account, row.password.expose(), column);
         }
+        notes.skipped.extend(row.limit.filter(|_| !row.disabled));
         accounts.push(account);
     }
+    census.check()?;
     doubts.check(accounts.len())?;
     if accounts.is_empty() && notes.skipped.is_empty() {
         notes.warn(1, "the file has no accounts");
@@ -209,7 +219,7 @@ fn check(
         address,
         password,
         quota: row.quota,
-        disabled: row.disabled || is_locked,
+        disabled: row.disabled || row.limit.is_some() || is_locked,
         name: row.display_name.clone(),
         kind: row.kind,
     })
@@ -217,5 +227,7 @@ fn check(
 
 #[cfg(test)]
 mod export_tests;
+#[cfg(test)]
+mod login_tests;
 #[cfg(test)]
 mod tests;

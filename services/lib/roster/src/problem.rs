@@ -72,7 +72,7 @@ impl Problem {
 /// The problems of single rows.
 #[derive(Debug, Clone, Default)]
 pub struct Notes {
-    /// Rows that were left out. The import is incomplete.
+    /// Rows, or parts of rows, that were left out. The import is incomplete.
     pub skipped: Vec<Problem>,
     /// Guesses, and data that is ignored.
     pub warnings: Vec<Problem>,

@@ -22,9 +22,14 @@ const ALLOWED: &str = "allowed ok normal unlocked";
 const BLOCKED: &str = "deleted closed terminated banned denied";
 /// Parts of a heading that suggest a blocked user.
 const SUSPECT: &str = "disab suspen block lock deactiv inactiv expir delet terminat sperr bloq";
+/// Parts of a heading that suggest a blocked user if the value is "no".
+const PERMITTING: &str = "enabl allow permit access activ aktiv canlog approved";
 /// Parts of the headings of yes/no columns that are known not to block a user.
-const HARMLESS: &str = "password admin sync licen 2sv mfa protection gemini migrat newsletter \
-    recovery hidden forward vacation moderator location country language";
+const HARMLESS: &str = "sync licen 2sv mfa protection gemini migrat newsletter recovery hidden \
+    forward vacation moderator location country language";
+/// The same, unless the heading also has a part of [`LOCKING`], as "Blocked by admin" does.
+const MOSTLY_HARMLESS: &str = "password admin";
+const LOCKING: &str = "disab suspen lock deactiv expired sperr bloq";
 /// The same for the properties of Exchange.
 const HARMLESS_IN_EXCHANGE: &str = "holdenabled quotadefaults policyenabled auditenabled isshared \
     isresource islinked ismailboxenabled imapenabled popenabled owaenabled mapienabled messagecopy \
@@ -115,13 +120,15 @@ fn may_block(table: &Table, column: usize) -> bool {
     let heading = normalised(table.heading(column));
     let has_part = |parts: &str| parts.split(' ').any(|part| heading.contains(part));
     // "NO" is also Norway.
-    if has_part(HARMLESS) || has_part(HARMLESS_IN_EXCHANGE) && exchange::is_export(table) {
+    let is_harmless = has_part(HARMLESS) || has_part(MOSTLY_HARMLESS) && !has_part(LOCKING);
+    if is_harmless || has_part(HARMLESS_IN_EXCHANGE) && exchange::is_export(table) {
         return false;
     }
     let words: Vec<String> = table.values(column).map(normalised).collect();
     let is_flag = |word: &String| yes_or_no(word).is_some();
     // A constant number or letter is as likely an id.
-    let is_telling = words.iter().any(|word| word.len() > 1 || *word != words[0]);
+    let is_telling = words.iter().any(|word| word.len() > 1 || *word != words[0])
+        || has_part(PERMITTING) && words.iter().any(|word| yes_or_no(word) == Some(false));
     // One user called "Locked" or a department "Archived" does not make a status column.
     let statuses = words.iter().filter(|word| blocks(word).is_some()).count();
     let is_blocked = |word: &String| blocks(word) == Some(true);

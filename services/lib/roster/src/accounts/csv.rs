@@ -2,6 +2,8 @@
 
 use postino_types::Secret;
 
+use super::limits::Limits;
+use super::password::is_missing;
 use super::unlabelled::{first_unknown, second_column};
 use super::{AccountKind, AccountOptions, Layout, Row, profile};
 use crate::exchange::{self, Identity, Kind};
@@ -62,6 +64,9 @@ pub(super) fn rows(
     let table = Table::read(text, delimiter, &vocabulary(options), notes)?;
     let columns = Columns::of(&table, options, notes)?;
     let mut read = columns.read(&table);
+    let limits = Limits::of(&table, &table.unread(&read));
+    limits.check(&table)?;
+    read.extend(limits.columns());
     let unread = table.unread(&read);
     if !exchange::is_whole(&table) {
         status::check_unread(&table, &unread)?;
@@ -83,7 +88,7 @@ pub(super) fn rows(
     table.warn_of_unread(&read, notes);
     let mut rows = Vec::new();
     for record in &table.rows {
-        match columns.row(&table, record, notes) {
+        match columns.row(&table, record, &limits, notes) {
             Ok(None) => {}
             Ok(Some(row)) => {
                 if columns
@@ -189,6 +194,7 @@ impl Columns {
         &self,
         table: &Table,
         record: &Record,
+        limits: &Limits,
         notes: &mut Notes,
     ) -> Result<Option<Row>, Problem> {
         let problem = |reason: &str| Problem::new(record.line, reason);
@@ -238,6 +244,7 @@ impl Columns {
         let bytes = optional(quota).map(|value| quota::size(value, unit.flatten()));
         let bytes = bytes.transpose().map_err(problem)?;
         let display_name = self.name.map(|it| it.read(record, notes));
+        let limit = limits.find(table, record, !is_missing(password.trim()));
         Ok(Some(Row {
             line: record.line,
             layout: self.layout,
@@ -247,6 +254,7 @@ impl Columns {
             quota: bytes.map(|bytes| Quota { bytes, messages: 0 }),
             // Exchange disables the user behind every shared mailbox and room.
             disabled: kind == AccountKind::User && status::is_disabled(table, record)?,
+            limit: limit.filter(|_| kind == AccountKind::User),
             display_name: display_name.transpose()?.unwrap_or_default(),
             kind,
         }))

@@ -2,12 +2,17 @@
 
 use postino_types::Secret;
 
-use super::{Layout, Row};
+use super::{Layout, Row, limits};
 use crate::Notes;
+use crate::status::is_among;
 use crate::text::significant_lines;
 
-/// Extra fields that describe the old server's storage, and so need no warning.
-const STORAGE_FIELDS: [&str; 6] = ["uid", "gid", "home", "mail", "mail_path", "mail_driver"];
+/// Extra fields that describe the old server's storage or tuning, and so need no warning.
+const LOCAL_FIELDS: &str = "uid gid home chroot mail mail_path mail_home mail_driver mail_location \
+    mail_inbox_path mail_index_path mail_debug sieve sieve_dir nice nodelay reason";
+/// Extra fields with which a right password alone does not log in, or another server decides that.
+const LIMITING_FIELDS: &str = "allow_nets allow_real_nets delay_until noauthenticate nopassword \
+    proxy proxy_maybe proxy_always host tempfail";
 
 /// Reads `user:password:uid:gid:gecos:home:shell:extra fields`.
 pub(super) fn dovecot(text: &str, notes: &mut Notes) -> Vec<Row> {
@@ -41,13 +46,21 @@ fn rows(text: &str, separator: char, count: usize, notes: &mut Notes) -> Vec<Row
             scheme: None,
             quota: None,
             disabled: false,
+            limit: None,
             display_name: String::new(),
             kind: super::AccountKind::User,
         };
         let extra = fields.get(count - 1).copied().unwrap_or_default();
-        match extra
-            .split_whitespace()
-            .try_for_each(|field| extra_field(field, &mut row, notes))
+        if let Some(expires) = shadow_expiry(&fields) {
+            let cause = "Postino cannot let an account expire";
+            let remedy = "delete the fields after the password";
+            row.limit = expires.then(|| limits::problem(line, cause, remedy));
+            rows.push(row);
+            continue;
+        }
+        match (1..)
+            .zip(extra.split_whitespace())
+            .try_for_each(|(number, field)| extra_field(number, field, &mut row, notes))
         {
             Some(()) => rows.push(row),
             None => notes.skip(
@@ -63,12 +76,27 @@ fn unquoted(field: &str) -> Option<&str> {
     field.strip_prefix('"')?.strip_suffix('"')
 }
 
+/// Whether the account expires, on a date or after its password; `None` unless the line is one of shadow(5).
+fn shadow_expiry(fields: &[&str]) -> Option<bool> {
+    let [_, _, _, _, password_days, _, grace_days, rest] = fields[..] else {
+        return None;
+    };
+    let date = rest.trim_end().strip_suffix(':')?;
+    let is_set = |days: &str| days.parse::<u64>().is_ok();
+    let ends = |days: &str| is_set(days) && (days == "0" || !limits::is_never(days));
+    let is_shadow = date.is_empty() || date.parse::<i64>().is_ok();
+    is_shadow.then(|| ends(date) || is_set(grace_days) && ends(password_days))
+}
+
 /// Applies one `key=value`. `None` if it is a quota that cannot be read.
-fn extra_field(field: &str, row: &mut Row, notes: &mut Notes) -> Option<()> {
+fn extra_field(number: usize, field: &str, row: &mut Row, notes: &mut Notes) -> Option<()> {
     let size = |value: &str, unit| crate::quota::size(value, unit).ok();
     let (key, value) = field.split_once('=').unwrap_or((field, ""));
+    // Dovecot allows suffixes such as `:protected`.
+    let key = key.split_once(':').map_or(key, |(key, _)| key);
     match key.strip_prefix("userdb_").unwrap_or(key) {
-        "nologin" | "fail" => row.disabled = true,
+        // With a variable, the field may apply to only some protocols or clients.
+        "nologin" | "fail" | "deny" if !value.contains('%') => row.disabled = true,
         "quota_storage_size" => row.quota.get_or_insert_default().bytes = size(value, Some(1))?,
         "quota_message_count" => row.quota.get_or_insert_default().messages = value.parse().ok()?,
         key if key.starts_with("quota_rule") && value.starts_with("*:") => {
@@ -85,14 +113,22 @@ fn extra_field(field: &str, row: &mut Row, notes: &mut Notes) -> Option<()> {
         key if key.starts_with("quota") => {
             notes.warn(row.line, "only the quota rule for * is imported")
         }
-        "allow_nets" | "allow_real_nets" => {
-            row.disabled = true;
-            let why = "Postino cannot limit an account to networks, so this one is disabled; \
-                       delete allow_nets to let it log in from anywhere";
-            notes.warn(row.line, why);
+        "allow_nets" | "allow_real_nets" if limits::is_everywhere(value) => {}
+        key if is_among(LIMITING_FIELDS, key) || is_among("nologin fail deny", key) => {
+            let cause = format!("Postino has nothing like {key}");
+            row.limit = Some(limits::problem(row.line, &cause, &format!("delete {key}")));
         }
-        key if STORAGE_FIELDS.contains(&key) => {}
-        _ => notes.warn(row.line, "an extra field is ignored"),
+        "user" if value.eq_ignore_ascii_case(row.name.trim()) => {}
+        key if is_among(LOCAL_FIELDS, key) || field.bytes().all(|it| it == b':') => {}
+        _ => {
+            // Any other text may be the end of a password that has the separator.
+            let name = match key.starts_with("userdb_") {
+                true => format!("the extra field {key}"),
+                false => format!("extra field {number}"),
+            };
+            let why = format!("{name} is left out, and may limit the user; if not, delete it");
+            notes.skip(row.line, why);
+        }
     }
     Some(())
 }

@@ -2,12 +2,18 @@
 
 use postino_credential::GivenPassword;
 
-use super::{AccountOptions, Layout, Row};
+use super::digests::Form;
+use super::{AccountKind, AccountOptions, Layout, Row};
+use crate::status::is_among;
 use crate::table::looks_hashed;
 use crate::{Problem, Remedy};
 
+/// Words that administrators write in place of a hash to lock an account.
+const LOCKS: &str =
+    "blocked deactivated deleted disabled expired inactive locked nologin suspended";
+
 /// Whether an export has left the password out. SQL writes `NULL` or `\N`, and Google `****`.
-fn is_missing(field: &str) -> bool {
+pub(super) fn is_missing(field: &str) -> bool {
     let is_mask = field.chars().count() > 2 && field.chars().all(|one| "*•●".contains(one));
     let markers = ["", "null", "\\n", "-", "n/a"];
     // A remark such as "(not set)" or "<hidden>".
@@ -33,7 +39,14 @@ fn is_locked(field: &str) -> bool {
     let is_unusable = field.starts_with('!')
         && rest.len() == 40
         && rest.bytes().all(|it| it.is_ascii_alphanumeric());
-    rest != field && (rest.is_empty() || is_word || is_unusable || looks_hashed(rest))
+    let is_hash = looks_hashed(rest) || field.starts_with('!') && Form::of(rest).is_some();
+    // Any text before the scheme, as in `off{SSHA}…`, makes a hash match no password.
+    let behind = field.find('{').filter(|at| *at > 0).map(|at| &field[at..]);
+    let is_marked = |it: &str| matches!(GivenPassword::parse(it), Ok(GivenPassword::Hashed(_)));
+    let is_quoted = field.starts_with(|first: char| !first.is_ascii() || "\"'`".contains(first));
+    rest != field && (rest.is_empty() || is_word || is_unusable || is_hash)
+        || !is_quoted && behind.is_some_and(is_marked)
+        || is_among(LOCKS, &rest.trim_end_matches(['!', '*']).to_lowercase())
 }
 
 /// Whether the row's password is locked, also behind its `{SCHEME}`.
@@ -49,11 +62,12 @@ pub(super) fn locks(row: &Row, options: &AccountOptions) -> bool {
             || is_marked && GivenPassword::parse(field).is_err())
 }
 
-/// Whether the text is an MD5 or SHA digest in hexadecimal. MySQL puts `*` before its own.
-fn looks_like_digest(text: &str) -> bool {
-    let text = text.trim_matches(['"', '\'']);
-    let digits = text.strip_prefix('*').unwrap_or(text);
-    matches!(digits.len(), 32 | 40 | 64 | 128) && digits.bytes().all(|c| c.is_ascii_hexdigit())
+/// Whether the row has a password, and only its form tells whether that is plaintext.
+pub(super) fn is_bare(row: &Row, options: &AccountOptions) -> bool {
+    let field = row.password.expose().trim();
+    let has_scheme = row.scheme.is_some() || options.scheme.is_some();
+    let is_other = is_missing(field) || is_locked(field) || looks_hashed(field);
+    row.kind == AccountKind::User && row.layout != Layout::Hashes && !has_scheme && !is_other
 }
 
 /// The password of a row; `None` if it is to be generated.
@@ -72,7 +86,7 @@ pub(super) fn of(row: &Row, options: &AccountOptions) -> Result<Option<GivenPass
     let has_prefix = field.trim_start().starts_with('{');
     let parsed = match row.scheme.as_ref().or(options.scheme.as_ref()) {
         Some(scheme) if !has_prefix => GivenPassword::parse(&format!("{{{scheme}}}{field}")),
-        _ if looks_like_digest(field.trim()) => {
+        _ if Form::of(field).is_some_and(Form::is_distinct) => {
             let why = "the password looks like a hash without a scheme ({PLAIN} marks plaintext)";
             return Err(problem(why).with(Remedy::Scheme));
         }

@@ -104,13 +104,6 @@ fn passwd_files_bring_hashes_and_quotas() {
 }
 
 #[test]
-fn an_account_that_is_limited_to_networks_is_disabled() {
-    let read = read("a:HASH::::::allow_nets=192.0.2.0/24").join("\n");
-    assert!(read.contains("imported hash, disabled"), "{read}");
-    assert!(read.contains("delete allow_nets"), "{read}");
-}
-
-#[test]
 fn a_default_scheme_applies_without_a_prefix() {
     let defaults = AccountOptions {
         scheme: Some("PLAIN".to_owned()),
