@@ -24,6 +24,8 @@ pub struct Export {
     pub objects: Vec<(usize, Result<Component, Error>)>,
     /// What was repaired or may be misread, each with its line.
     pub warnings: Vec<(usize, String)>,
+    /// How many objects have lost a line.
+    pub partial: usize,
 }
 
 /// Splits a file into calendar objects. An item without a UID gets one that depends on its content, so a
@@ -37,6 +39,8 @@ pub fn split(bytes: &[u8]) -> Result<Export, Error> {
         return Err(Error::Invalid("the file is empty".into()));
     }
     let mut export = Export::default();
+    let skipped = repairs.iter().filter(|it| it.1 == crate::SKIPPED);
+    let skipped = Vec::from_iter(skipped.map(|it| it.0));
     let repairs = repairs.into_iter().map(|(line, text)| (line, text.into()));
     export.warnings.extend(repairs);
     let mut zones = Definitions::default();
@@ -81,6 +85,11 @@ pub fn split(bytes: &[u8]) -> Result<Export, Error> {
         export.objects.push((line, Ok(object)));
     }
     export.objects.sort_by_key(|(line, _)| *line);
+    let object_at = |line: &usize| export.objects.partition_point(|it| it.0 <= *line);
+    let mut partial = Vec::from_iter(skipped.iter().map(object_at));
+    partial.dedup();
+    // A line before the first object belongs to the calendar.
+    export.partial = partial.iter().filter(|it| **it > 0).count();
     export.warnings.sort();
     Ok(export)
 }

@@ -29,7 +29,7 @@ mod tests;
 pub use alarm::MAX_REMINDERS;
 pub use busy::{Busy, BusyKind, busy_periods, free_busy, merge_busy};
 pub use content::{Component, Parameter, Property, decode_text, escape, parse, split_raw};
-pub use content::{parse_with_repairs, skipped_line};
+pub use content::{SKIPPED, parse_with_repairs, skipped_line};
 pub use error::Error;
 pub(crate) use error::MAX_OCCURRENCES;
 pub use expand::{expand, limit_recurrence_set};

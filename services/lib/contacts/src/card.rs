@@ -17,6 +17,7 @@ pub struct Card {
     pub(crate) component: Component,
     uid: String,
     pub(crate) warnings: Vec<String>,
+    pub(crate) is_partial: bool,
 }
 
 impl Card {
@@ -42,6 +43,7 @@ impl Card {
             component,
             uid,
             warnings: Vec::new(),
+            is_partial: false,
         }
     }
 
@@ -102,6 +104,11 @@ impl Card {
     /// What was repaired or left out when the card was read.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
+    }
+
+    /// Whether a line, a photo, a logo or a sound was left out when the card was read from a file.
+    pub fn is_partial(&self) -> bool {
+        self.is_partial
     }
 
     /// The content lines.

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use postino_calendar::{Component, Property, decode_text, parse_with_repairs};
+use postino_calendar::{Component, Property, SKIPPED, decode_text, parse_with_repairs};
 use postino_textfile::{DecodeError, Encoding, UTF_8, with_lf};
 
 use crate::{Card, Error, MAX_SIZE, legacy};
@@ -87,6 +87,8 @@ fn cards(text: &str, encoding: &'static Encoding) -> Result<Entries, Error> {
             continue;
         }
         let (cards, mut repairs) = parse_with_repairs(text);
+        // Other repairs must not hide a loss.
+        repairs.sort_by_key(|it| it.1 != SKIPPED);
         repairs.truncate(MAX_REPAIRS);
         for mut card in cards {
             if let Err(postino_calendar::Error::Syntax { line, .. }) = &mut card {
@@ -96,6 +98,7 @@ fn cards(text: &str, encoding: &'static Encoding) -> Result<Entries, Error> {
             if let Ok(card) = &mut card {
                 let describe =
                     |(line, repair): (usize, &str)| format!("in line {}, {repair}", line + index);
+                card.is_partial |= repairs.iter().any(|it| it.1 == SKIPPED);
                 card.warnings.extend(repairs.drain(..).map(describe));
             }
             entries.push((index + 1, card));
@@ -149,6 +152,7 @@ fn fit(mut card: Card) -> Result<Card, Error> {
     removed.sort_unstable();
     for position in removed.into_iter().rev() {
         let name = properties.remove(position).name.to_lowercase();
+        card.is_partial = true;
         card.warnings.push(format!(
             "the {name} was left out, because a contact can have at most {} MiB",
             MAX_SIZE >> 20

@@ -279,20 +279,15 @@ impl Import<'_> {
             None => copy::check(&found),
         };
         for report in reports {
-            let path = "Sieve script".to_owned();
-            match (report.is_complete(), report.cause) {
-                (false, Some(reason)) => self.summary.skip(Skipped {
-                    path,
+            if matches!(report.outcome, copy::Outcome::Copied | copy::Outcome::Known) {
+                self.summary.scripts.push(report.name);
+            }
+            if let Some(reason) = report.cause {
+                self.summary.skip(Skipped {
+                    path: "Sieve script".to_owned(),
                     reason,
                     is_mail: true,
-                }),
-                (true, Some(text)) => {
-                    self.summary.warn(path, text);
-                    if report.outcome != copy::Outcome::Kept {
-                        self.summary.scripts.push(report.name);
-                    }
-                }
-                (_, None) => self.summary.scripts.push(report.name),
+                });
             }
         }
         Ok(())
@@ -306,10 +301,9 @@ impl Import<'_> {
     async fn handle(&mut self, event: Event) -> Result<(), AdminError> {
         match (event, self.sink) {
             (Event::Skipped(skipped), _) if self.is_script(&skipped) => {}
-            (Event::Skipped(skipped), _) => {
+            (Event::Skipped(mut skipped), _) => {
                 if !skipped.is_mail && skipped.path.ends_with(".sieve") {
-                    self.summary
-                        .warn(skipped.path.clone(), NO_SCRIPTS.to_owned());
+                    (skipped.reason, skipped.is_mail) = (NO_SCRIPTS.to_owned(), true);
                 }
                 self.summary.skip(skipped);
             }

@@ -29,6 +29,8 @@ pub(crate) struct Contents {
     /// Labels and reasons.
     failures: Vec<(String, String)>,
     warnings: Vec<(String, String)>,
+    /// Items that have lost a line or a photo.
+    partial: u64,
 }
 
 impl Contents {
@@ -82,6 +84,7 @@ impl Contents {
             };
             for (line, card) in postino_contacts::read_file(data, encoding).map_err(reason)? {
                 let card = card.map_err(reason);
+                self.partial += u64::from(card.as_ref().is_ok_and(|it| it.is_partial()));
                 for warning in card.iter().flat_map(|it| it.warnings()) {
                     self.warnings.push((label(file, line), warning.clone()));
                 }
@@ -95,6 +98,7 @@ impl Contents {
         }
         let text = decode_text(data, encoding).map_err(undecodable)?;
         let export = postino_calendar::split(text.as_bytes()).map_err(|it| it.to_string())?;
+        self.partial += export.partial as u64;
         (self.name, self.color) = (export.name, export.color);
         for (line, warning) in export.warnings {
             self.warnings.push((label(file, line), warning));
@@ -129,6 +133,7 @@ impl Contents {
         for (label, warning) in &self.warnings {
             tally.warn(label, warning);
         }
+        tally.partial += self.partial;
         self.items
     }
 }

@@ -25,6 +25,8 @@ pub(crate) struct Tally {
     pub(crate) unchanged: u64,
     pub(crate) deleted: u64,
     pub(crate) failed: u64,
+    /// Items that were read without one of their parts. `warnings` names those.
+    pub(super) partial: u64,
     failures: Vec<Failure>,
     /// About items that were stored.
     warnings: Vec<String>,
@@ -41,9 +43,15 @@ impl Tally {
             unchanged: 0,
             deleted: 0,
             failed: 0,
+            partial: 0,
             failures: Vec::new(),
             warnings: Vec::new(),
         }
+    }
+
+    /// The items that were left out, wholly or in part.
+    pub(crate) fn losses(&self) -> u64 {
+        self.failed + self.partial
     }
 
     pub(super) fn warn(&mut self, item: &str, warning: &str) {
@@ -85,13 +93,13 @@ pub(crate) fn table(tallies: &[Tally]) {
 
 /// An error if items were left out.
 pub(crate) fn incomplete(tallies: &[Tally]) -> Option<AdminError> {
-    let failed = tallies.iter().map(|it| it.failed).sum();
-    (failed > 0).then(|| {
-        AdminError::Input(format!(
-            "{} left out",
-            output::counted(failed, "item was", "items were")
-        ))
-    })
+    let losses: u64 = tallies.iter().map(Tally::losses).sum();
+    let extent = match tallies.iter().any(|it| it.partial > 0) {
+        true => ", wholly or in part",
+        false => "",
+    };
+    let items = output::counted(losses, "item was", "items were");
+    (losses > 0).then(|| AdminError::Input(format!("{items} left out{extent}")))
 }
 
 /// The result of a command.

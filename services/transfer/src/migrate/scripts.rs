@@ -32,7 +32,8 @@ pub(super) async fn probe(server: &Server, port: u16) -> Result<(), String> {
             Err(_) => "timeout".to_owned(),
         };
     Err(format!(
-        "Sieve scripts are not copied: no ManageSieve at {} port {port}: {why}",
+        "Sieve scripts are not copied: no ManageSieve at {} port {port}: {why}; pass --sieve-port, or \
+         --no-sieve if the source has no scripts",
         server.host
     ))
 }

@@ -9,6 +9,8 @@ use super::{AccountScripts, files, remote};
 use crate::AdminError;
 
 pub(crate) const TOO_LARGE: &str = "the script is over the size limit";
+const NOT_ACTIVATED: &str = "it is active on the source, but the account has chosen otherwise here; \
+    postino sieve activate changes that";
 
 /// The scripts of an account on the other server.
 #[derive(Debug, Default)]
@@ -55,7 +57,7 @@ pub struct ScriptReport {
 impl ScriptReport {
     /// Whether the script needs no action by the operator.
     pub fn is_complete(&self) -> bool {
-        self.outcome != Outcome::Refused
+        self.cause.is_none()
     }
 
     fn refuse(&mut self, cause: String) {
@@ -141,7 +143,12 @@ pub(crate) async fn copy(
             report.refuse(format!("{name}: {}", remote::cause(&refusal)));
             continue;
         }
-        let warning = account.missing_globals(source).await?;
+        let is_first = report.outcome == Outcome::Copied && last.is_none();
+        let is_idle = is_first && !report.activated && found.active.as_ref() == Some(&name);
+        let warning = match is_idle {
+            true => Some(NOT_ACTIVATED.to_owned()),
+            false => account.missing_globals(source).await?,
+        };
         report.cause = warning.map(|warning| format!("{name}: {warning}"));
         baseline.hashes.insert(name, theirs);
     }

@@ -391,12 +391,16 @@ async fn sieve_scripts_follow_the_source() -> Result<()> {
         .await?;
     site.migrate(ALICE, 0).await?;
     assert_eq!(active().await?, "# edited\n");
+    // Both sides have changed, so the source's script is left out.
+    write("main", "stop;\n")?;
+    site.migrate(ALICE, 1).await?;
+    assert_eq!(active().await?, "# edited\n");
 
     // The IMAP port stands in for a server without ManageSieve.
     let report = site
         .migrate(
             &format!("{ALICE} --sieve-port {}", site.dovecot.imap.port()),
-            0,
+            1,
         )
         .await?;
     assert!(

@@ -284,6 +284,7 @@ async fn a_message_that_was_left_behind_takes_no_uid_of_newer_mail() -> Result<(
         .command(&["import", BOB, &packed, "--dry-run"])
         .await?;
     assert!(output.stderr.contains("postino sieve import"), "{output:?}");
+    assert_eq!(output.code, 1, "{output:?}");
     assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14, 6]);
     Ok(())
 }

@@ -16,3 +16,4 @@ pub use property::{Parameter, Property, escape, split_raw};
 pub(crate) use read::parse_each;
 pub(crate) use read::{Located, parse_children};
 pub use read::{parse, parse_with_repairs, skipped_line};
+pub use repair::SKIPPED;

@@ -22,7 +22,8 @@ const ESSENTIAL: &str =
 const TEXTS: &str = "DESCRIPTION SUMMARY LOCATION COMMENT X-ALT-DESC NOTE LABEL ADR";
 
 const JOINED: &str = "a line break without indentation was read as part of the value";
-pub(super) const SKIPPED: &str = "the line is not NAME:value, and was left out";
+/// The repair that loses a line. The others keep the content.
+pub const SKIPPED: &str = "the line is not NAME:value, and was left out";
 const NO_COUNT: &str = "the rule's COUNT is not positive, and was left out";
 
 /// What was repaired in a text, by line.

@@ -214,7 +214,7 @@ impl Summary {
     }
 
     fn count_left_behind(&self) -> u64 {
-        self.left_behind.count + self.collections.iter().map(|it| it.failed).sum::<u64>()
+        self.left_behind.count + self.collections.iter().map(Tally::losses).sum::<u64>()
     }
 
     fn incomplete(&self) -> Option<AdminError> {

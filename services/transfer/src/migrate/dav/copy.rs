@@ -171,9 +171,9 @@ impl Copier<'_> {
     ) -> Result<(), AdminError> {
         let (mut items, mut read) = (Vec::new(), Vec::new());
         for (member, contents) in batch.iter().zip(self.download(source, batch).await?) {
-            let (first, failed) = (items.len(), tally.failed);
+            let (first, losses) = (items.len(), tally.losses());
             items.extend(contents.into_items(tally));
-            read.extend((tally.failed == failed).then_some((member, first..items.len())));
+            read.extend((tally.losses() == losses).then_some((member, first..items.len())));
         }
         let stored = self.owner.import(collection, &items, tally).await?;
         for (member, range) in read

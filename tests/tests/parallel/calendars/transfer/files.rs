@@ -142,7 +142,7 @@ pub(super) async fn odd_items(operator: &Operator) -> Result<()> {
     });
     operator.write("photos.vcf", &photos.concat())?;
     let import = format!("contacts import {ALICE} ~/photos.vcf --into Photos");
-    let result = operator.run(&import).await?;
+    let result = operator.fails(&import, "1 item was left out").await?;
     assert_eq!(counts(&result), ["photos|2|0|0|0"]);
     let warnings = result["collections"][0]["warnings"].to_string();
     assert_eq!(warnings.matches("photo was left out").count(), 1);
