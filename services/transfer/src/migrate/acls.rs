@@ -11,8 +11,8 @@ use super::source::Source;
 use super::state::StateFiles;
 use super::{Migration, Mode};
 use crate::AdminError;
-use crate::share::copy::{self, Acls};
-use crate::share::foreign::{self, Entry};
+use crate::share::entry::Entry;
+use crate::share::{copy, foreign};
 
 /// Applies the changes since the last run. `reports` has one report for each folder.
 pub(super) async fn copy(
@@ -23,52 +23,48 @@ pub(super) async fn copy(
     folders: &[SourceFolder],
     reports: &mut [FolderReport],
 ) -> Result<(), Failure> {
-    if !source.has_acls().await? {
+    if !migration.has_shares || !source.has_acls().await? {
         return Ok(());
     }
-    let mut acls = Acls::new();
+    let is_additive = source.is_postino().await?;
+    let mut read = Vec::new();
     for (folder, report) in folders.iter().zip(reports.iter_mut()) {
         let Some(mailbox) = report.mailbox.clone() else {
             continue;
         };
         let entries = match source.acl(&folder.wire).await {
             Err(SourceError::Refused(why) | SourceError::Broken(why)) => {
-                report.note(&format!("the ACL is not copied: {why}"));
+                report.note_shares(&format!("the ACL is not copied: {why}"));
                 continue;
             }
             entries => entries?,
         };
-        let others = entries
-            .iter()
-            .filter(|(name, _)| !name.eq_ignore_ascii_case(&login.user));
-        let entries = others.filter_map(|(name, letters)| Entry::new(name, letters));
-        let (grants, notes) = foreign::translate(owner, entries.collect());
-        notes.iter().for_each(|note| report.note(note));
-        report.shares.clone_from(&grants);
-        acls.insert(mailbox, grants);
+        let entries = entries.iter().map(|(name, letters)| {
+            let entry = Entry::of_imap(name, letters, owner, &login.user);
+            if is_additive { entry.additive() } else { entry }
+        });
+        read.push((mailbox, Vec::from_iter(entries)));
     }
-    if migration.mode == Mode::DryRun {
-        return Ok(());
+    let admin = migration.target.admin()?;
+    let translated = foreign::translate(Some(&admin), owner, read).await;
+    let (mut acls, mut differences) = translated.map_err(AdminError::from)?;
+    if migration.mode == Mode::Write {
+        let files = StateFiles::of(&migration.state, login);
+        let mut copied = files.load_acls()?;
+        let outcome = copy::apply(&admin, &login.address, &acls, &mut copied).await;
+        if !copied.is_empty() {
+            files.save_acls(&copied)?;
+        }
+        differences.extend(outcome.map_err(AdminError::from)?);
+        acls = copied;
     }
-    let files = StateFiles::of(&migration.state, login);
-    let mut copied = files.load_acls()?;
-    let outcome = copy::apply(
-        &migration.target.admin()?,
-        &login.address,
-        &acls,
-        &mut copied,
-    )
-    .await;
-    if !copied.is_empty() {
-        files.save_acls(&copied)?;
-    }
-    for (mailbox, note) in outcome.map_err(AdminError::from)? {
-        if let Some(report) = reports
-            .iter_mut()
-            .find(|it| it.mailbox.as_ref() == Some(&mailbox))
-        {
-            report.note(&note);
-            report.shares = copied.get(&mailbox).cloned().unwrap_or_default();
+    for report in reports {
+        let Some(mailbox) = report.mailbox.clone() else {
+            continue;
+        };
+        report.shares = acls.get(&mailbox).cloned().unwrap_or_default();
+        for (_, note) in differences.iter().filter(|it| it.0 == mailbox) {
+            report.note_shares(note);
         }
     }
     Ok(())

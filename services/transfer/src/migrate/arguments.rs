@@ -68,9 +68,12 @@ pub(super) struct ImapArgs {
     /// Port of the source's ManageSieve server, from which Sieve scripts are copied.
     #[arg(long, value_name = "PORT", default_value_t = 4190)]
     pub(super) sieve_port: u16,
-    /// Copy no Sieve scripts.
+    /// Copy no Sieve scripts. A source without ManageSieve needs this.
     #[arg(long, conflicts_with = "sieve_port")]
     pub(super) no_sieve: bool,
+    /// Copy no ACLs, and leave the shares as they are.
+    #[arg(long)]
+    pub(super) no_shares: bool,
     /// Afterwards, train the spam filter from the accounts' Junk folders and read mail.
     #[arg(long)]
     pub(super) train_spam: bool,

@@ -77,6 +77,8 @@ struct Migration {
     meter: Meter,
     /// The source's ManageSieve port, if scripts are copied.
     sieve_port: Option<u16>,
+    /// Whether ACLs are copied.
+    has_shares: bool,
 }
 
 /// Runs `postino migrate imap`. Fails, after the report, if any mail was left behind.
@@ -120,6 +122,7 @@ async fn run(arguments: ImapArgs, target: Target) -> Result<(), AdminError> {
     }
     let migration = Arc::new(Migration {
         sieve_port,
+        has_shares: !arguments.no_shares,
         server,
         target,
         state: arguments.state.clone(),

@@ -37,6 +37,9 @@ pub(super) struct FolderReport {
     pub(super) uids_kept: Option<bool>,
     #[serde(skip_serializing_if = "Grants::is_empty")]
     pub(super) shares: Grants,
+    /// Whether someone has other rights than on the source. `notes` says who.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    shares_differ: bool,
     notes: Vec<String>,
     pub(super) error: Option<String>,
 }
@@ -61,6 +64,12 @@ impl FolderReport {
         if self.skipped_messages.len() < LISTED {
             self.skipped_messages.push(Skipped { message, reason });
         }
+    }
+
+    /// Records a difference from the source's ACL, which makes the account incomplete.
+    pub(super) fn note_shares(&mut self, note: &str) {
+        self.shares_differ = true;
+        self.note(note);
     }
 
     /// Records something that the operator should know, but that is no failure.
@@ -89,6 +98,7 @@ impl AccountReport {
     pub(super) fn is_complete(&self) -> bool {
         self.error.is_none()
             && self.folders.iter().all(FolderReport::is_complete)
+            && self.folders.iter().all(|it| !it.shares_differ)
             && self.scripts.iter().all(ScriptReport::is_complete)
     }
 }
@@ -102,6 +112,7 @@ struct Report {
     accounts: Vec<AccountReport>,
     /// Accounts that were named but cannot be migrated, and why.
     rejected: Vec<String>,
+    /// What was left out for all accounts.
     notes: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     spam_training: Option<SpamTraining>,
@@ -130,7 +141,7 @@ pub(super) fn print(
     let total = accounts.len() + rejected.len();
     let report = Report {
         dry_run: mode == Mode::DryRun,
-        complete: complete == total,
+        complete: complete == total && notes.is_empty(),
         copied,
         skipped,
         accounts,
@@ -156,7 +167,7 @@ pub(super) fn print(
         return trained;
     }
     output::aside(
-        &"postino: mail or scripts were left behind; fix the causes and repeat the command",
+        &"postino: mail, shares or scripts were left behind; fix the causes and repeat the command",
     );
     Err(AdminError::Shown)
 }
@@ -202,14 +213,13 @@ fn details(report: &Report) {
         for script in &account.scripts {
             let (name, cause) = (&script.name, script.cause.as_deref().unwrap_or_default());
             lines.extend(match script.outcome {
-                Outcome::Refused => Some(format!("failed: {address}: Sieve script {cause}")),
-                Outcome::Kept => Some(format!("note: {address}: Sieve script {cause}")),
+                Outcome::Refused | Outcome::Kept => None,
                 _ if script.activated => Some(format!("active script: {address}: {name}")),
                 Outcome::Copied => Some(format!("script: {address}: {name}")),
                 Outcome::Known => None,
             });
-            if matches!(script.outcome, Outcome::Copied | Outcome::Known) && !cause.is_empty() {
-                lines.push(format!("warning: {address}: Sieve script {cause}"));
+            if !script.is_complete() {
+                lines.push(format!("failed: {address}: Sieve script {cause}"));
             }
         }
         lines.extend(account.error.iter().map(|why| match account.paused {

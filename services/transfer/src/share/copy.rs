@@ -9,15 +9,17 @@ use super::foreign::Grants;
 
 /// Grants by mailbox name.
 pub(crate) type Acls = BTreeMap<String, Grants>;
+/// Where shares differ from the source: a mailbox and a note for each difference.
+pub(crate) type Differences = Vec<(String, String)>;
 
 /// Applies what differs between `source` and `copied`, the result of the last run, and updates `copied`.
-/// Other shares stay. Returns a mailbox and a note for each entry that was refused.
+/// Other shares stay. Returns the entries that were refused.
 pub(crate) async fn apply(
     admin: &AdminClient,
     owner: &str,
     source: &Acls,
     copied: &mut Acls,
-) -> Result<Vec<(String, String)>, CallError> {
+) -> Result<Differences, CallError> {
     let mut notes = Vec::new();
     if source.values().chain(copied.values()).all(Grants::is_empty) {
         return Ok(notes);
@@ -80,7 +82,8 @@ fn inherited(stored: &Acls, mailbox: &str) -> Grants {
     own
 }
 
-async fn present(admin: &AdminClient, owner: &str) -> Result<Acls, CallError> {
+/// The owner's shares in Postino.
+pub(crate) async fn present(admin: &AdminClient, owner: &str) -> Result<Acls, CallError> {
     let request = ListSharesRequest {
         owner: owner.to_owned(),
         ..ListSharesRequest::default()

@@ -1,174 +1,236 @@
-//! Translates another server's ACL. There, an entry can take rights away; here, rights only add up.
+//! Translates another server's ACLs. There, an entry can take rights away; here, rights only add up.
+//!
+//! A group, and `anyone`, gets only the rights that no other entry takes from a present or future member. The
+//! present members of a group get the rest in shares of their own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use postino_proto::sharing::{ANYONE_NAME, MAX_ENTRIES, Rights};
+use postino_client::{AdminClient, CallError};
+use postino_proto::sharing::{MAX_ENTRIES, Rights};
 use postino_types::EmailAddress;
+
+use super::copy::{Acls, Differences};
+use super::directory::Directory;
+use super::entry::{Entry, OWNER, Subject};
 
 /// Letters of rights, by grantee.
 pub(crate) type Grants = BTreeMap<String, String>;
 
-/// Dovecot's names for the rights, in the order of their bits.
-const NAMES: &str =
-    "lookup read write-seen write insert post create delete write-deleted expunge admin";
+type Granted = BTreeMap<String, Rights>;
 
-/// In Dovecot, an entry of a later kind replaces the rights from earlier kinds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
-    Anyone,
-    Group,
-    User,
-    OverridingGroup,
+/// The shares for the ACLs of source folders, each given with its mailbox. Without `admin`, no name is checked.
+pub(crate) async fn translate(
+    admin: Option<&AdminClient>,
+    owner: &EmailAddress,
+    mut folders: Vec<(String, Vec<Entry>)>,
+) -> Result<(Acls, Differences), CallError> {
+    let mut differences = Differences::new();
+    for (mailbox, entries) in &mut folders {
+        // One entry may be the owner's.
+        if entries.len() > MAX_ENTRIES + 1 {
+            entries.clear();
+            let why = format!("the ACL is not copied: it has more than {MAX_ENTRIES} entries");
+            differences.push((mailbox.clone(), why));
+        }
+    }
+    let acls = Vec::from_iter(folders.iter().map(|(_, entries)| entries.as_slice()));
+    let directory = match admin {
+        Some(admin) => Directory::load(admin, &acls).await?,
+        None => Directory {
+            is_assumed: true,
+            ..Directory::default()
+        },
+    };
+    let acls = shares(&directory, &owner.folded(), &folders, &mut differences);
+    Ok((acls, differences))
 }
 
-const PREFIXES: [(&str, Kind); 6] = [
-    ("user=", Kind::User),
-    ("group=", Kind::Group),
-    ("group:", Kind::Group),
-    ("$", Kind::Group),
-    ("group-override=", Kind::OverridingGroup),
-    ("!$", Kind::OverridingGroup),
-];
-
-/// One entry, from Dovecot's file or from GETACL.
-pub(crate) struct Entry {
-    kind: Kind,
-    name: String,
-    is_negative: bool,
-    rights: Rights,
+fn shares(
+    directory: &Directory,
+    owner: &str,
+    folders: &[(String, Vec<Entry>)],
+    differences: &mut Differences,
+) -> Acls {
+    let mut all = BTreeMap::<&String, Granted>::new();
+    for (mailbox, entries) in folders {
+        let acl = Acl::new(directory, owner, entries);
+        let (mut granted, mut notes) = acl.translate();
+        if let Some(other) = all.get(mailbox).filter(|other| **other != granted) {
+            for (grantee, rights) in &mut granted {
+                *rights = *rights & other.get(grantee).copied().unwrap_or_default();
+            }
+            let why = "folders with different ACLs go to this mailbox, which gets only their common rights";
+            notes.push(why.to_owned());
+        }
+        differences.extend(notes.into_iter().map(|note| (mailbox.clone(), note)));
+        granted.retain(|_, rights| !rights.is_empty());
+        all.insert(mailbox, granted);
+    }
+    let letters = |granted: Granted| -> Grants {
+        let pairs = granted.into_iter();
+        pairs.map(|(to, rights)| (to, rights.to_string())).collect()
+    };
+    let pairs = all.into_iter();
+    pairs.map(|(to, it)| (to.clone(), letters(it))).collect()
 }
 
-impl Entry {
-    /// `None` for the owner and for Dovecot's global entries. Unknown letters are ignored.
-    pub(crate) fn new(identifier: &str, letters: &str) -> Option<Self> {
-        let name = identifier.strip_prefix('-').unwrap_or(identifier);
-        let prefixed = PREFIXES
-            .iter()
-            .find_map(|(prefix, kind)| Some((*kind, name.strip_prefix(prefix)?)));
-        let (kind, name) = match name {
-            _ if name == "owner" || name.starts_with('#') => return None,
-            "anyone" | "anonymous" | "authenticated" => (Kind::Anyone, ANYONE_NAME),
-            _ => prefixed.unwrap_or((Kind::User, name)),
+/// The ACL of one folder.
+struct Acl<'a> {
+    directory: &'a Directory,
+    owner: &'a str,
+    entries: Vec<Entry>,
+}
+
+impl<'a> Acl<'a> {
+    /// Joins repeated entries, as Dovecot does.
+    fn new(directory: &'a Directory, owner: &'a str, given: &[Entry]) -> Self {
+        let mut entries = Vec::<Entry>::new();
+        for new in given {
+            let key = (&new.subject, new.rank, new.is_negative);
+            let mut known = entries.iter_mut();
+            match known.find(|it| (&it.subject, it.rank, it.is_negative) == key) {
+                Some(old) => old.rights |= new.rights,
+                None => entries.push(new.clone()),
+            }
+        }
+        Self {
+            directory,
+            owner,
+            entries,
+        }
+    }
+
+    /// The grants, and a note on each difference from the source.
+    fn translate(&self) -> (Granted, Vec<String>) {
+        let (mut granted, mut notes) = (Granted::new(), Vec::from_iter(self.owners_note()));
+        let mut members = BTreeSet::new();
+        for entry in &self.entries {
+            let subject = &entry.subject;
+            if entry.is_negative || entry.rights.is_empty() || *subject == Subject::Owner {
+                continue;
+            }
+            if !self.directory.has(subject) {
+                let kind = match subject {
+                    Subject::Group(_) => "group",
+                    _ => "account",
+                };
+                notes.push(format!(
+                    "not shared with {subject}: no {kind} has this primary address"
+                ));
+                continue;
+            }
+            let mut rights = entry.rights;
+            for other in &self.entries {
+                let denied = entry.denied_by(other);
+                rights = rights - denied;
+                // Such a denial applies to all whom the entry covers, so nothing is lost.
+                if denied.is_empty() || [subject, &Subject::Anyone].contains(&&other.subject) {
+                    continue;
+                }
+                notes.push(self.note(subject, denied, &other.subject));
+                if let Subject::Group(group) = subject {
+                    members.extend(self.directory.members(group).into_iter().flatten());
+                }
+            }
+            if let Subject::User(user) = subject {
+                rights = self.rights_of(user);
+            }
+            if !rights.is_empty() {
+                *granted.entry(subject.to_string()).or_default() |= rights;
+            }
+        }
+        let own = members.into_iter().filter_map(|member| {
+            let rights = self.rights_of(member);
+            let is_due = member != self.owner && !self.held(member, &granted).contains(rights);
+            is_due.then(|| (member.clone(), rights))
+        });
+        let own = Vec::from_iter(own);
+        match granted.len() + own.len() <= MAX_ENTRIES {
+            true => granted.extend(own),
+            false => notes.push(format!(
+                "no member gets a share of their own: an ACL has at most {MAX_ENTRIES} entries"
+            )),
+        }
+        (granted, notes)
+    }
+
+    fn note(&self, subject: &Subject, denied: Rights, other: &Subject) -> String {
+        let cause = format!("the source denies the rights {denied} to {other}");
+        let is_known = match other {
+            Subject::Group(group) => self.directory.members(group).is_some(),
+            _ => self.directory.has(other),
         };
-        // RFC 4314 section 2.1.1: beside the newer letters, "c" and "d" only summarise them.
-        let is_obsolete = !letters.contains(['k', 'x', 't', 'e']);
-        let known = letters.matches(|letter: char| is_obsolete || !"cd".contains(letter));
-        let each = known.filter_map(|letter| Rights::from_letters(letter).ok());
-        Some(Self {
-            kind,
-            name: name.to_owned(),
-            is_negative: identifier.starts_with('-'),
-            rights: each.fold(Rights::NONE, |all, one| all | one),
+        match subject {
+            _ if !is_known => format!("{cause}, which may be anyone, so {subject} loses them"),
+            Subject::User(_) => {
+                format!("{cause}; the share of {subject} does not follow changes of that group")
+            }
+            Subject::Group(_) => format!(
+                "{cause}, so {subject} loses them; its other members get shares of their own, which \
+                 do not follow changes of the group"
+            ),
+            _ => format!("{cause}, so {subject} loses them"),
+        }
+    }
+
+    /// Whether an entry is about the user; `None` if it may be.
+    fn covers(&self, subject: &Subject, user: &str) -> Option<bool> {
+        match subject {
+            Subject::Anyone => Some(true),
+            Subject::Owner => Some(user == self.owner),
+            Subject::Group(group) => Some(self.directory.members(group)?.contains(user)),
+            Subject::User(name) | Subject::UserOrGroup(name) => {
+                // An unknown name may be the old login of anyone whom no other entry names.
+                let mut subjects = self.entries.iter().map(|it| it.subject.address());
+                let is_named = user == self.owner || subjects.any(|it| it == Some(user));
+                (is_named || self.directory.has(subject)).then_some(name == user)
+            }
+        }
+    }
+
+    /// The rights that a user surely has on the source.
+    fn rights_of(&self, user: &str) -> Rights {
+        let covering = self.entries.iter();
+        let covering = covering.map(|it| (it, self.covers(&it.subject, user)));
+        let covering = Vec::from_iter(covering.filter(|(_, covers)| *covers != Some(false)));
+        let sure = covering.iter().filter(|(_, covers)| covers.is_some());
+        let sure = Vec::from_iter(sure.map(|(it, _)| *it).filter(|it| !it.is_negative));
+        let rank = sure.iter().map(|it| it.rank).max();
+        let highest = sure.iter().filter(|it| Some(it.rank) == rank);
+        highest.fold(Rights::NONE, |all, entry| {
+            let denials = covering.iter().map(|(other, _)| entry.denied_by(other));
+            all | denials.fold(entry.rights, |rest, denied| rest - denied)
         })
     }
 
-    /// A line of `dovecot-acl`: `IDENTIFIER LETTERS [:NAMES]`.
-    pub(crate) fn of_line(line: &str) -> Option<Self> {
-        let line = Some(line.trim()).filter(|line| !line.is_empty())?;
-        let split = match line.strip_prefix('"') {
-            Some(quoted) => quoted.split_once('"'),
-            None => line.split_once([' ', '\t']),
+    /// The rights that `granted` gives a user, directly or through groups.
+    fn held(&self, user: &str, granted: &Granted) -> Rights {
+        let is_in = |group: &str| {
+            self.directory
+                .members(group)
+                .is_some_and(|it| it.contains(user))
         };
-        let (identifier, rest) = split.unwrap_or((line, ""));
-        let (letters, names) = rest.split_once(':').unwrap_or((rest, ""));
-        let mut entry = Self::new(identifier, letters)?;
-        for name in names.split([' ', ',']) {
-            let bit = NAMES.split(' ').position(|known| known == name);
-            entry.rights |= Rights::from_bits(bit.map_or(0, |bit| 1 << bit));
-        }
-        Some(entry)
+        let applying = granted.iter().filter(|(to, _)| *to == user || is_in(to));
+        applying.fold(Rights::NONE, |all, (_, rights)| all | *rights)
     }
 
-    /// A name without a domain gets the owner's.
-    fn grantee(&self, owner: &EmailAddress) -> String {
-        match self.kind == Kind::Anyone || self.name.contains('@') {
-            true => self.name.to_lowercase(),
-            false => format!("{}@{}", self.name.to_lowercase(), owner.domain()),
-        }
+    /// Names the rights that the source denies to the owner. Entries below the owner's rank cannot.
+    fn owners_note(&self) -> Option<String> {
+        let applying = self
+            .entries
+            .iter()
+            .filter(|it| it.rank >= OWNER && self.covers(&it.subject, self.owner) == Some(true));
+        let (negative, positive): (Vec<&Entry>, Vec<&Entry>) =
+            applying.partition(|it| it.is_negative);
+        let rank = positive.iter().map(|it| it.rank).max();
+        let highest = positive.iter().filter(|it| Some(it.rank) == rank);
+        let rights = highest.map(|it| it.rights).reduce(|all, one| all | one);
+        let lacking = Rights::ALL - rights.unwrap_or(Rights::ALL);
+        let denied = negative.iter().fold(lacking, |all, it| all | it.rights) - Rights::POST;
+        (!denied.is_empty())
+            .then(|| format!("the owner gains the rights {denied}, which the source denies"))
     }
-
-    /// The rights of this entry that `other` denies to some of its users, or may.
-    fn denied_by(&self, other: &Self) -> Rights {
-        let are_two_users =
-            (self.kind, other.kind) == (Kind::User, Kind::User) && self.name != other.name;
-        match other.is_negative {
-            true if !are_two_users => self.rights & other.rights,
-            false if other.kind > self.kind => self.rights - other.rights,
-            _ => Rights::NONE,
-        }
-    }
-}
-
-/// The grants for an ACL, and notes on the entries that differ from the source.
-pub(crate) fn translate(owner: &EmailAddress, mut entries: Vec<Entry>) -> (Grants, Vec<String>) {
-    let (mut grants, mut notes) = (Grants::new(), Vec::new());
-    entries.retain(|entry| entry.grantee(owner) != owner.folded());
-    if entries.len() > MAX_ENTRIES {
-        return (
-            grants,
-            vec![format!(
-                "the ACL is not copied: it has more than {MAX_ENTRIES} entries"
-            )],
-        );
-    }
-    for entry in entries.iter().filter(|entry| !entry.is_negative) {
-        let (grantee, mut rights) = (entry.grantee(owner), entry.rights);
-        for other in entries.iter().filter(|it| !entry.denied_by(it).is_empty()) {
-            let (denied, name) = (entry.denied_by(other), &other.name);
-            if other.is_negative || other.rights.is_empty() || entry.kind == Kind::Anyone {
-                rights = rights - denied;
-                notes.push(format!(
-                    "{grantee} does not get the rights {denied}, which the source denies to {name}"
-                ));
-            } else {
-                notes.push(format!(
-                    "a user who matches both {grantee} and {name} gains the rights {denied}"
-                ));
-            }
-        }
-        if !rights.is_empty() {
-            grants.insert(grantee, rights.to_string());
-        }
-    }
-    (grants, notes)
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_exception_narrows_the_wider_entry_or_is_reported() {
-        let owner = "ann@a.test".parse().unwrap();
-        for (file, expected, notes) in [
-            (
-                "# a\n\nowner lrw\nuser=Ann lr\nuser=bob akxeilprwts",
-                "bob@a.test lrswipkxtea",
-                0,
-            ),
-            ("\"group=g@b.test\" l :read, admin", "g@b.test lra", 0),
-            ("$g lrtcd0\nbob lrcd", "bob@a.test lrkxte, g@a.test lrt", 0),
-            (
-                "authenticated lrw\nuser=bob lr",
-                "anyone lr, bob@a.test lr",
-                1,
-            ),
-            (
-                "group=g lrw\nuser=cy lrw\n-user=bob w",
-                "cy@a.test lrw, g@a.test lr",
-                1,
-            ),
-            ("group=g lrw\nuser=bob lr", "bob@a.test lr, g@a.test lrw", 1),
-            ("user=bob lr\ngroup-override=locked", "", 1),
-        ] {
-            let (grants, found) =
-                translate(&owner, file.lines().filter_map(Entry::of_line).collect());
-            let grants = Vec::from_iter(grants.iter().map(|(to, rights)| format!("{to} {rights}")));
-            assert_eq!(
-                (grants.join(", ").as_str(), found.len()),
-                (expected, notes),
-                "{file}"
-            );
-        }
-    }
-}
+mod tests;

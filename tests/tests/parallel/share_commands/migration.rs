@@ -6,7 +6,7 @@ use postino_tests::{ALICE, BOB, Cluster};
 
 use super::{DESK, TEAM, shares};
 use crate::migration::dovecot::Dovecot;
-use crate::spam_commands::{command, result};
+use crate::spam_commands::{refused, result};
 
 const SETTINGS: &str = "mail_plugins = acl\nprotocol imap {\nmail_plugins = acl imap_acl\n}\n\
                         plugin {\nacl = vfile\n}\n";
@@ -35,12 +35,15 @@ pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
     let migrate = format!(
         "migrate imap 127.0.0.1 --port {port} --tls none --no-sieve --state ~/copied --accounts ~/logins"
     );
-    let report = command(cluster, &format!("{migrate} --dry-run"))
-        .await?
-        .success()?;
+    let incomplete = async |line: &str| {
+        let output = refused(cluster, line, 1, "left behind").await?;
+        anyhow::Ok(output.text() + &output.stderr)
+    };
+    let report = incomplete(&format!("{migrate} --dry-run")).await?;
     assert!(report.contains(&format!("Work: {BOB} lrst")), "{report}");
+    result(cluster, &format!("{migrate} --no-shares")).await?;
     assert_eq!(shares(cluster, ALICE).await?, "");
-    let report = command(cluster, &migrate).await?.success()?;
+    let report = incomplete(&migrate).await?;
     assert!(
         report.contains("not shared with gone@example.org")
             && report.contains("desk@rival.test is in another organisation"),
@@ -57,6 +60,7 @@ pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
         "DELETEACL Work/Private bob",
         "DELETEACL INBOX $team",
         "DELETEACL INBOX desk@rival.test",
+        "DELETEACL INBOX gone",
     ] {
         old.ok(line).await?;
     }
@@ -71,13 +75,31 @@ pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
         "alice bob Work lrst, alice team Work l"
     );
 
+    // Dovecot gives Ian only his own entry, so his group must not get more.
+    for line in [
+        "account add ian@example.org --shared".to_owned(),
+        format!("group add staff@example.org {BOB} ian@example.org"),
+    ] {
+        result(cluster, &line).await?;
+    }
+    old.ok("SETACL INBOX $staff lrs").await?;
+    result(cluster, &migrate).await?;
+    old.ok("SETACL INBOX ian l").await?;
+    let report = incomplete(&migrate).await?;
+    assert!(report.contains("rights rs to ian@example.org"), "{report}");
+    let listed = shares(cluster, ALICE).await?;
+    for share in ["bob INBOX lrs", "ian INBOX l", "staff INBOX l"] {
+        let share = format!("alice {share}");
+        assert!(listed.split(", ").any(|it| it == share), "{listed}");
+    }
+    old.ok("DELETEACL INBOX $staff").await?;
+    old.ok("DELETEACL INBOX ian").await?;
+    result(cluster, &migrate).await?;
+
     old.ok("LOGOUT").await?;
     dovecot.stop().await?;
-    let summary = result(
-        cluster,
-        &format!("import {DESK} {}", dovecot.maildir(ALICE).display()),
-    )
-    .await?;
+    let import = format!("import {DESK} {}", dovecot.maildir(ALICE).display());
+    let summary = result(cluster, &import).await?;
     assert_eq!(
         summary["shares"],
         serde_json::json!({ "Work": { BOB: "lrst" } })
@@ -86,5 +108,8 @@ pub(super) async fn brings_dovecots_acls(cluster: &Cluster) -> Result<()> {
         shares(cluster, &format!("--grantee {BOB}")).await?,
         "alice bob Work lrst, desk bob Work lrst"
     );
+    std::fs::write(dovecot.maildir(ALICE).join(".Work/dovecot-acl"), "")?;
+    let report = incomplete(&import).await?;
+    assert!(report.contains("keeps the rights lrst"), "{report}");
     Ok(())
 }

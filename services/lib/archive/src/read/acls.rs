@@ -13,20 +13,23 @@ use super::walk::{Kind, is_inside};
 const MAX_SIZE: u64 = 1 << 20;
 
 impl Plan {
-    /// The text of each Maildir folder's `dovecot-acl`; empty if the folder has none.
-    pub fn dovecot_acls(&self) -> impl Iterator<Item = (&MailboxName, io::Result<String>)> {
+    /// The text of each Maildir folder's `dovecot-acl`; `None` if the folder has none.
+    pub fn dovecot_acls(&self) -> impl Iterator<Item = (&MailboxName, Option<io::Result<String>>)> {
         let folders = self
             .found
             .sources
             .iter()
             .filter(|it| it.kind == Kind::Maildir);
-        folders.map(|source| (&source.mailbox, self.acl_in(&source.path)))
+        folders.map(|source| {
+            let file = source.path.join("dovecot-acl");
+            let exists = file.symlink_metadata().is_ok();
+            (&source.mailbox, exists.then(|| self.read_acl(&file)))
+        })
     }
 
-    fn acl_in(&self, folder: &Path) -> io::Result<String> {
-        let file = folder.join("dovecot-acl");
-        if !file.is_file() || !is_inside(self.root(), &file) {
-            return Ok(String::new());
+    fn read_acl(&self, file: &Path) -> io::Result<String> {
+        if !file.is_file() || !is_inside(self.root(), file) {
+            return Err(io::Error::other("not a regular file inside the source"));
         }
         if file.metadata()?.len() > MAX_SIZE {
             return Err(io::Error::other("the file is larger than 1 MiB"));
