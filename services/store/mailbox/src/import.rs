@@ -1,4 +1,4 @@
-//! `MailImport`: batches of messages, and mailboxes that keep the UIDs of another server.
+//! `MailImport`: batches of messages, mailboxes that keep the UIDs of another server, and what was imported.
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -9,9 +9,11 @@ use postino_proto::store::v1::mail_import_server::MailImport;
 use postino_proto::store::v1::open_mailbox_request::Which;
 use postino_proto::store::v1::*;
 use postino_proto::{Fault, FaultKind};
-use postino_store_cluster::shards::unexpected;
+use postino_store_cluster::shards::{broken, unexpected};
 use postino_store_raft::Group;
 use postino_store_request::{accounts, convert, required};
+use postino_store_state::levels::IMPORTED_KEYS;
+use postino_store_state::model::imported;
 use tonic::{Code, Request, Response, Status};
 
 use super::{MailboxService, append};
@@ -20,6 +22,8 @@ use super::{MailboxService, append};
 const WINDOW: usize = 256;
 /// Messages of a batch that are prepared at once; those over `inline_limit` wait for their upload.
 const UPLOADS: usize = 8;
+/// Keys of imported messages in one request or response.
+const KEYS: usize = 10_000;
 
 /// A message that is ready to be proposed. Each has a command of its own, so that its body is read and
 /// freed alone; Raft puts the commands of a window into few entries.
@@ -79,6 +83,54 @@ impl MailImport for MailboxService {
         self.propose_in_order(&group, &prepared, &mut results)
             .await?;
         Ok(Response::new(AppendBatchResponse { results }))
+    }
+
+    async fn list_imported(
+        &self,
+        request: Request<ListImportedRequest>,
+    ) -> Result<Response<ListImportedResponse>, Status> {
+        let ListImportedRequest {
+            account,
+            folder,
+            after,
+        } = request.into_inner();
+        let (group, account) = accounts::of(&self.shards, account)?;
+        let is_supported = self.shards.level(group.shard()) >= IMPORTED_KEYS;
+        let read = accounts::read_account(&self.shards, &group, account, move |rows, space| {
+            let keys =
+                imported::page(rows, space, account, folder, &after, KEYS).map_err(broken)?;
+            let row = imported::find_folder(rows, space, account, folder).map_err(broken)?;
+            Ok(ListImportedResponse {
+                next: keys.get(KEYS - 1).cloned().unwrap_or_default(),
+                keys,
+                generation: row.generation,
+                is_supported,
+            })
+        });
+        read.await.map(Response::new)
+    }
+
+    async fn remember_imported(
+        &self,
+        request: Request<RememberImportedRequest>,
+    ) -> Result<Response<RememberImportedResponse>, Status> {
+        let request = request.into_inner();
+        let (group, account) = accounts::of(&self.shards, request.account)?;
+        let (remember, forget) = (request.remember, request.forget);
+        let is_key = |key: &Bytes| key.len() == imported::KEY_LENGTH;
+        if remember.len() + forget.len() > KEYS || !remember.iter().chain(&forget).all(is_key) {
+            return Err(Status::invalid_argument(
+                "too many keys, or a key of the wrong length",
+            ));
+        }
+        let command = Kind::RememberImported(RememberImportedCommand {
+            account,
+            folder: request.folder,
+            remember,
+            forget,
+        });
+        self.shards.propose(&group, command, None).await?;
+        Ok(Response::new(RememberImportedResponse {}))
     }
 }
 

@@ -92,6 +92,7 @@ pub fn is_urgent(kind: &Kind) -> bool {
         | Kind::AppendImported(_)
         | Kind::Merge(_)
         | Kind::ImportMailbox(_)
+        | Kind::RememberImported(_)
         | Kind::CreateMailbox(_)
         | Kind::BackfillCatalog(_)
         | Kind::SetMetadata(_)
@@ -239,6 +240,7 @@ pub fn account(kind: &Kind) -> Option<u64> {
         Kind::AppendAll(command) => Some(command.account),
         Kind::AppendImported(command) => command.append.as_ref().map(|append| append.account),
         Kind::ImportMailbox(command) => Some(command.account),
+        Kind::RememberImported(command) => Some(command.account),
         Kind::CreateMailbox(command) => Some(command.account),
         Kind::DeleteMailbox(command) => Some(command.account),
         Kind::RenameMailbox(command) => Some(command.account),

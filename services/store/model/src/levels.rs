@@ -210,6 +210,10 @@ pub const RESTORED_HELD_MAIL: u32 = 14;
 pub const FORGOTTEN_DELIVERIES: u32 = 14;
 /// The level at which a mailbox can be created without its parent's ACL.
 pub const UNSHARED_MAILBOXES: u32 = 14;
+/// The level at which an account remembers the messages that it has imported.
+pub const IMPORTED_KEYS: u32 = 14;
+/// The level at which an imported mailbox issues its own UIDs far above those of its source.
+pub const IMPORT_GAPS: u32 = 14;
 /// The level at which a purge deletes the records of an application's mail on the account's former shards.
 pub const PURGED_SENT: u32 = 14;
 /// The level at which one row of the mod-sequence index can name many messages.
@@ -550,6 +554,7 @@ fn own_level(kind: &Kind) -> u32 {
         Kind::SetDisabled(it) => highest(DISABLED_ACCOUNTS, &[(it.suspension, SUSPENDED_DOMAINS)]),
         Kind::AppendAll(_) => ATOMIC_APPENDS,
         Kind::ImportMailbox(_) => IMPORTS,
+        Kind::RememberImported(_) => IMPORTED_KEYS,
         Kind::AppendImported(it) => {
             let is_kept = it.origin.as_ref().is_some_and(|it| it.kept.is_some());
             highest(IMPORTS, &[(is_kept, RESTORED_HELD_MAIL)])
@@ -612,7 +617,15 @@ fn rows_level(import: &ImportRowsCommand) -> u32 {
             (has_application_rows(import), APPLICATIONS),
             (has_document(import, DocumentKind::Sequences), SEQUENCES),
             (has_change_groups(import), CHANGE_GROUPS),
-            (has_seen_runs(import), SEEN_RUNS),
+            (
+                has_mailbox(import, |row| !row.seen_runs.is_empty()),
+                SEEN_RUNS,
+            ),
+            (
+                has_mailbox(import, |row| row.import.is_some_and(|it| it.own_from > 0)),
+                IMPORT_GAPS,
+            ),
+            (kind == Some(RowType::Imported), IMPORTED_KEYS),
             (has_packed_tombstones(import), PACKED_TOMBSTONES),
         ],
     )
@@ -680,12 +693,11 @@ fn has_change_groups(import: &ImportRowsCommand) -> bool {
     }
 }
 
-/// Older builds would drop the runs, and their changes with them.
-fn has_seen_runs(import: &ImportRowsCommand) -> bool {
-    let has_runs = |row: MailboxRow| !row.seen_runs.is_empty();
+/// Whether a moved mailbox has a field that older builds would drop.
+fn has_mailbox(import: &ImportRowsCommand, is_wanted: fn(MailboxRow) -> bool) -> bool {
     let mut values = import.rows.iter().map(|row| &row.value);
     kind_of(import) == Some(RowType::Mailbox)
-        && values.any(|it| decode::<MailboxRow>(it.clone()).is_ok_and(has_runs))
+        && values.any(|it| decode::<MailboxRow>(it.clone()).is_ok_and(is_wanted))
 }
 
 /// Older builds would report other UIDs as expunged.

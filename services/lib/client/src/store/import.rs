@@ -3,6 +3,7 @@
 use postino_proto::store::v1::mail_import_client::MailImportClient;
 use postino_proto::store::v1::{
     AppendBatchRequest, AppendBatchResponse, ImportMailboxRequest, ImportMailboxResponse,
+    ListImportedRequest, ListImportedResponse, RememberImportedRequest, RememberImportedResponse,
 };
 
 use super::{Place, StoreClient, timed, unary};
@@ -17,4 +18,9 @@ unary! { MailImportClient, quick:
 unary! { MailImportClient, slow:
     /// Appends messages in order, each once per upload id.
     append_batch(AppendBatchRequest) -> AppendBatchResponse, Place::Account(|r| &mut r.account);
+    /// One page of what the account has imported from a source folder.
+    list_imported(ListImportedRequest) -> ListImportedResponse, Place::Account(|r| &mut r.account);
+    /// Changes what the account has imported from a source folder.
+    remember_imported(RememberImportedRequest) -> RememberImportedResponse,
+        Place::Account(|r| &mut r.account);
 }

@@ -27,6 +27,24 @@ impl Imports for MailAdmin {
         Ok(Response::new(answer))
     }
 
+    async fn list_imported(
+        &self,
+        request: Request<ListImportedRequest>,
+    ) -> Result<Response<ListImportedResponse>, Status> {
+        let request = request.into_inner();
+        let answer = self.everywhere.list_imported(request).await?;
+        Ok(Response::new(answer))
+    }
+
+    async fn remember_imported(
+        &self,
+        request: Request<RememberImportedRequest>,
+    ) -> Result<Response<RememberImportedResponse>, Status> {
+        let request = request.into_inner();
+        let answer = self.everywhere.remember_imported(request).await?;
+        Ok(Response::new(answer))
+    }
+
     async fn set_subscription(
         &self,
         request: Request<SetSubscriptionRequest>,

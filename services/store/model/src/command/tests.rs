@@ -894,6 +894,15 @@ fn golden() -> Vec<(Kind, &'static str)> {
             "0182050b0801120161180320042801",
         ),
         (
+            Kind::RememberImported(proto::RememberImportedCommand {
+                account: 1,
+                folder: 2,
+                remember: vec![bytes("a")],
+                forget: vec![bytes("b")],
+            }),
+            "0192050a080110021a0161220162",
+        ),
+        (
             Kind::AppendAll(proto::AppendAllCommand {
                 account: 1,
                 messages: vec![proto::AppendCommand {

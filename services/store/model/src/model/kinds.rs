@@ -131,6 +131,7 @@ row_kinds! {
     PendingEvents: Spool, super::pending_events::PENDING, Shard;
     Application: Mailbox, super::applications::OF_ACCOUNT, Catalog;
     SentMail: Spool, super::applications::OF_SHARD, Shard;
+    Imported: Mailbox, super::imported::IMPORTED, Catalog;
 }
 
 impl RowType {
@@ -276,6 +277,7 @@ mod tests {
             ("mailbox", account(135)),
             ("mailbox", account(136)),
             ("mailbox", account(150)),
+            ("mailbox", account(160)),
         ];
         assert_eq!(moved, golden);
     }

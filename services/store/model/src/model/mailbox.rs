@@ -90,7 +90,7 @@ pub struct MailboxRow {
     /// Of `highest_mod_seq`; feature level 14.
     #[prost(message, repeated, tag = "701")]
     pub gaps: Vec<Gap>,
-    /// The UIDs that cold starts have skipped; feature level 14.
+    /// The UIDs that cold starts and the gap after an import have skipped; feature level 14.
     #[prost(uint32, tag = "702")]
     pub skipped_uids: u32,
     /// Ascending and disjoint; feature level 14.
@@ -110,6 +110,9 @@ pub struct ImportRow {
     /// Clients may have seen the mailbox under the source's UIDVALIDITY, so it cannot get it again.
     #[prost(bool, tag = "3")]
     pub spent: bool,
+    /// The mailbox has issued no UID of its own below this one. 0 until it leaves a gap for the source; feature level 14.
+    #[prost(uint32, tag = "4")]
+    pub own_from: u32,
 }
 
 /// A keyword and how many messages have it.

@@ -21,6 +21,7 @@
 //! | `metadata`  | Mailbox             | metadata entries of accounts and mailboxes              |
 //! | `sieve`     | Mailbox             | scripts, vacation and duplicate records                 |
 //! | `senders`   | Mailbox             | allow lists, block lists and correspondents             |
+//! | `imported`  | Mailbox             | what an account has imported from each source folder    |
 //! | `documents` | Mailbox             | small values of an account, by kind and id              |
 //! | `snooze`    | Spool               | when each account's next snoozed email wakes            |
 //! | `blobs`     | Mailbox             | files that JMAP clients have uploaded                   |
@@ -80,6 +81,7 @@ pub mod floors;
 pub mod grants;
 pub mod groups;
 pub mod holders;
+pub mod imported;
 pub mod jump;
 pub mod keywords;
 mod kinds;

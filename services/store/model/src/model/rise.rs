@@ -10,6 +10,7 @@ use postino_proto::store::v1::Gap;
 use super::account::AccountRow;
 use super::floors::{self, Floors, SKIP_RATE};
 use super::mailbox::MailboxRow;
+use super::renewal::LAST_UID;
 use super::spool::{ShardExtension, ShardRow};
 
 /// Mod-sequences for each UID. They keep to 32 bits, which some IMAP clients have, until 2043.
@@ -17,6 +18,9 @@ pub(super) const CHANGES: u64 = 4;
 
 /// Above the mod-sequences of other servers, which CONDSTORE clients have cached with the UIDVALIDITY.
 const FOREIGN_MOD_SEQS: u64 = 1 << 40;
+
+/// The UIDs that an imported mailbox leaves to its source, which may go on receiving mail.
+const IMPORT_GAP: u32 = 1 << 20;
 
 /// A part of the account's row.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -145,13 +149,27 @@ impl AccountRow {
     pub fn next_uid(&self, mailbox: &MailboxRow) -> u64 {
         let next = u64::from(mailbox.uid_next);
         match self.rise.as_ref().filter(|it| mailbox.paid < it.skipped) {
-            Some(rise) => landing(next, rise.uid.into(), rise.skipped - mailbox.paid),
+            Some(rise) => {
+                let next = mailbox.above_source().map_or(next, u64::from);
+                landing(next, rise.uid.into(), rise.skipped - mailbox.paid)
+            }
             None => next,
         }
     }
 }
 
 impl MailboxRow {
+    /// Where its own UIDs begin, if all so far are those of an import's source and there is room for a gap.
+    ///
+    /// This does not follow the clock: a mailbox at the floor would have no margin left after a rollback.
+    pub fn above_source(&self) -> Option<u32> {
+        self.import
+            .filter(|import| import.uid_next == self.uid_next)?;
+        self.uid_next
+            .checked_add(IMPORT_GAP)
+            .filter(|uid| *uid <= LAST_UID)
+    }
+
     /// Records a change of its messages under the latest mod-sequence of its account.
     pub fn follow(&mut self, account: &AccountRow) {
         let last = std::mem::replace(&mut self.highest_mod_seq, account.highest_mod_seq);

@@ -492,10 +492,16 @@ fn fields_of_imports_are_golden() {
             uid_validity: 1,
             uid_next: 2,
             spent: true,
+            own_from: 0,
         }),
         ..MailboxRow::default()
     };
     check(mailbox, b"\x01\x82\x05\x06\x08\x01\x10\x02\x18\x01");
+    let import = mailbox::ImportRow {
+        own_from: 3,
+        ..mailbox::ImportRow::default()
+    };
+    check(import, b"\x01\x20\x03");
 }
 
 #[test]

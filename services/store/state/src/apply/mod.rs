@@ -215,6 +215,7 @@ fn dispatch(commit: &mut Commit<'_>, kind: Kind) -> Outcome {
         Kind::AppendImported(command) => mailboxes::source_uids::append_imported(commit, command),
         Kind::Merge(command) => merge::merge(commit, command),
         Kind::ImportMailbox(command) => mailboxes::source_uids::import_mailbox(commit, &command),
+        Kind::RememberImported(command) => mailboxes::imported::remember(commit, &command),
         Kind::CreateMailbox(command) => mailboxes::mailbox::create(commit, &command),
         Kind::DeleteMailbox(command) => mailboxes::mailbox::delete(commit, &command),
         Kind::RenameMailbox(command) => mailboxes::mailbox::rename(commit, &command),

@@ -152,6 +152,9 @@ fn doomed(commit: &mut Commit<'_>, limit: usize) -> Result<bool, DbError> {
     if commit.shard.level() < levels::APPLICATIONS {
         kinds.retain(|(kind, _)| *kind != RowType::Application);
     }
+    if commit.shard.level() < levels::IMPORTED_KEYS {
+        kinds.retain(|(kind, _)| *kind != RowType::Imported);
+    }
     catalog::begin_reaping(commit, account)?;
     let mut progress: DoomedRow = decode(progress)?;
     progress.gone.resize(kinds.len(), Vec::new());

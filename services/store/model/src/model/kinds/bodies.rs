@@ -73,6 +73,7 @@ impl RowType {
             | Self::PendingEvents
             | Self::Application
             | Self::SentMail
+            | Self::Imported
             | Self::Senders
             | Self::Acl
             | Self::CollectionCounters

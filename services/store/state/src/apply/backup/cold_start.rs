@@ -6,6 +6,7 @@ use postino_store_db::{DbError, Family};
 use crate::apply::batch::commit::{Commit, Outcome};
 use crate::apply::mailboxes::filing::Opened;
 use crate::apply::mailboxes::mailbox::next_uid_validity;
+use crate::levels;
 use crate::model::mailbox::INBOX;
 use crate::model::message::{self, MessageRow};
 use crate::model::renewal::LAST_UID;
@@ -27,12 +28,21 @@ pub(in crate::apply) fn begin(commit: &mut Commit<'_>, start: ColdStart) -> Outc
 }
 
 impl Commit<'_> {
-    /// Lets a mailbox's UIDs rise by what they owe, for a message with this mod-sequence.
+    /// Lets a mailbox's UIDs rise above an import's source, and then by what they owe, for a message with this
+    /// mod-sequence.
     pub(in crate::apply) fn raise_uids(
         &mut self,
         opened: &mut Opened,
         mod_seq: u64,
     ) -> Result<(), DbError> {
+        if self.shard.level() >= levels::IMPORT_GAPS
+            && let Some(own_from) = opened.mailbox.above_source()
+            && let Some(import) = &mut opened.mailbox.import
+        {
+            import.own_from = own_from;
+            opened.mailbox.skipped_uids += own_from - opened.mailbox.uid_next;
+            self.skip_to(opened, own_from);
+        }
         if opened.mailbox.paid < opened.account.skipped() {
             let next = u32::try_from(opened.account.next_uid(&opened.mailbox));
             match next.ok().filter(|next| *next <= LAST_UID) {

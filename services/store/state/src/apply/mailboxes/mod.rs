@@ -6,6 +6,7 @@
 //! | rights and metadata                       | `acls`, `delegate`, `metadata`                     |
 //! | delivery and Sieve's results              | `deliver`, `filter`, `edited`                      |
 //! | APPEND                                    | `append`, `append_all`, `sent_copy`, `source_uids` |
+//! | what an account has imported              | `imported`                                         |
 //! | changes of messages                       | `flags`, `copy`, `expunge`, `emails`, `snooze`     |
 //! | marking many messages as read             | `seen_runs`                                        |
 //! | deleted mail: retention and its restore   | `recovery`, `restore`                              |
@@ -25,6 +26,7 @@ pub(super) mod expunge;
 pub(super) mod filing;
 pub(super) mod filter;
 pub(super) mod flags;
+pub(super) mod imported;
 pub(super) mod mailbox;
 pub(super) mod mailbox_edit;
 mod message_writes;

@@ -3,8 +3,11 @@
 //! A mailbox that has never held a message takes messages under the source's UIDs, in ascending order,
 //! until any other message arrives. It keeps its own UIDVALIDITY until the import finishes. So a client
 //! never sees half a mailbox under the source's UIDVALIDITY, and what a client cached under the
-//! mailbox's own stays true. If a later import shows that both sides gave out the same UID, the mailbox
-//! gets a new UIDVALIDITY.
+//! mailbox's own stays true.
+//!
+//! From feature level 14, any other message gets a UID far above the source's, so that both servers can receive
+//! mail. What a later import adds goes above that. If an import shows that both sides gave out the same UID all the
+//! same, the mailbox gets a new UIDVALIDITY.
 //!
 //! Some servers give several folders one UIDVALIDITY, and so may their copies. A name must never come
 //! back with the same UIDVALIDITY and other messages (RFC 9051 section 2.3.1.1), so the account remembers
@@ -74,6 +77,10 @@ fn advance(
         None if opened.mailbox.uid_next > 1 => return Ok(UidOutcome::HadMail),
         None => begin(opened, validity),
     };
+    let is_below_own = import.uid_next < command.uid_next && command.uid_next <= import.own_from;
+    if is_below_own && opened.mailbox.uid_validity == validity {
+        return Ok(UidOutcome::AddedAbove);
+    }
     let clash = if command.uid_next <= import.uid_next {
         None
     } else if opened.mailbox.uid_next != import.uid_next {
@@ -135,6 +142,7 @@ fn begin(opened: &mut Opened, uid_validity: u32) -> ImportRow {
         uid_validity,
         uid_next: 1,
         spent: false,
+        own_from: 0,
     })
 }
 

@@ -198,7 +198,7 @@ fn a_mailbox_above_the_floor_adds_32_for_each_second_of_downtime() {
     bench.import_sent(1 << 30);
     bench.start_at(NOW_MS + 10_000);
     bench.start_at(NOW_MS + 15_000);
-    assert_eq!(bench.import_sent(0), (1 << 30) + 1 + 15 * 32);
+    assert_eq!(bench.import_sent(0), (1 << 30) + 1 + (1 << 20) + 15 * 32);
 }
 
 #[test]

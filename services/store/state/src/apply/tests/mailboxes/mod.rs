@@ -3,6 +3,7 @@
 mod catalog;
 mod change_groups;
 mod commands;
+mod imported;
 mod keywords;
 mod provisional;
 pub(super) mod recovery;

@@ -138,6 +138,59 @@ fn a_uid_that_both_sides_gave_out_ends_the_uidvalidity() {
 }
 
 #[test]
+fn new_mail_leaves_the_source_its_next_uids() {
+    const OWN: u32 = 4 + (1 << 20);
+    for is_copy in [false, true] {
+        let mut bench = bench();
+        bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 14 }));
+        bench.begin("INBOX", 4);
+        assert_eq!([1, 3].map(|uid| bench.add("INBOX", uid)), [1, 3]);
+        assert_eq!(bench.finish("INBOX", 4), UidOutcome::Kept);
+        assert_eq!(bench.mailbox(1, INBOX).uid_next, 4);
+        if is_copy {
+            bench.apply(transfer_within_inbox(vec![range(1, 1)], TransferMode::Copy));
+        } else {
+            bench.fill(1);
+        }
+        assert_eq!(bench.finish("INBOX", 4), UidOutcome::Kept);
+        // The source has delivered UID 4.
+        assert_eq!(bench.begin("INBOX", 5), UidOutcome::AddedAbove);
+        assert_eq!(bench.add("INBOX", 4), OWN + 1);
+        assert_eq!(bench.finish("INBOX", 5), UidOutcome::AddedAbove);
+        assert_eq!(bench.runs(1, INBOX), [(1, 1), (3, 3), (OWN, OWN + 1)]);
+        bench.check_counts(1, INBOX);
+
+        assert_eq!(bench.begin("INBOX", OWN), UidOutcome::AddedAbove);
+        assert_eq!(bench.inbox_validity(), SOURCE);
+        assert_eq!(bench.begin("INBOX", OWN + 1), UidOutcome::NewMail);
+        assert_ne!(bench.inbox_validity(), SOURCE);
+    }
+}
+
+#[test]
+fn uids_that_were_issued_without_a_gap_still_clash() {
+    let mut bench = bench();
+    bench.begin("INBOX", 2);
+    bench.add("INBOX", 1);
+    bench.finish("INBOX", 2);
+    bench.fill(1);
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 14 }));
+    assert_eq!(bench.add("INBOX", 0), 3);
+    assert_eq!(bench.begin("INBOX", 3), UidOutcome::NewMail);
+}
+
+#[test]
+fn mail_during_the_first_import_keeps_the_sources_uidvalidity_away() {
+    let mut bench = bench();
+    bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 14 }));
+    bench.begin("INBOX", 3_000_000);
+    bench.add("INBOX", 1);
+    bench.fill(1);
+    assert_eq!(bench.finish("INBOX", 3_000_000), UidOutcome::NewMail);
+    assert_ne!(bench.inbox_validity(), SOURCE);
+}
+
+#[test]
 fn a_uidvalidity_is_used_once_in_an_account() {
     let mut bench = bench();
     bench.begin("Sent", 2);
