@@ -1,5 +1,4 @@
-//! What a mailbox held before an import: messages that an earlier run has filed stand there, also once the
-//! store has forgotten the ids of its appends (`store.appended_ttl`).
+//! The messages that a mailbox had before an import or a restore, which are not stored a second time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Seek};

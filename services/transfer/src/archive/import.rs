@@ -23,7 +23,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::export::at;
-use super::sink::{self, Folder, Sink, SourceUids};
+use super::sink::{self, Folder, Identity, Keys, Removed, Sink, SourceUids};
 use crate::AdminError;
 use crate::collections::loader::{Batch, Loader};
 use crate::progress::{Progress, Unit};
@@ -55,6 +55,10 @@ pub struct ImportArgs {
     /// Read everything and report what would be imported. It changes nothing, and needs no server.
     #[arg(long)]
     dry_run: bool,
+    /// Also import messages that were imported earlier, and deleted or moved in Postino since. A moved
+    /// message is then in both mailboxes.
+    #[arg(long)]
+    again: bool,
     /// The old Dovecot's pop3_uidl_format, so that POP3 clients download nothing again.
     #[arg(long, value_name = "FORMAT", default_value = DEFAULT_UIDL_FORMAT)]
     pop3_uidl_format: UidlFormat,
@@ -82,6 +86,7 @@ pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
         path,
         mailbox,
         dry_run,
+        again,
         pop3_uidl_format,
         target,
         train_spam,
@@ -146,6 +151,8 @@ pub async fn import(arguments: ImportArgs) -> Result<(), AdminError> {
         path: path.display().to_string(),
         subscriptions: plan.subscriptions().cloned(),
         open: BTreeMap::new(),
+        keys: BTreeMap::new(),
+        removed: Removed::of_flag(again),
         pending: 0,
         has_scripts: !scripts.is_empty(),
         summary: Summary::new(dry_run),
@@ -221,6 +228,8 @@ struct Import<'a> {
     roles: BTreeMap<&'a MailboxName, SpecialUse>,
     subscriptions: Option<BTreeSet<MailboxName>>,
     open: BTreeMap<MailboxName, Folder<'a>>,
+    keys: BTreeMap<MailboxName, Keys>,
+    removed: Removed,
     /// Octets added since all open mailboxes were flushed.
     pending: u64,
     has_scripts: bool,
@@ -306,10 +315,9 @@ impl Import<'_> {
     async fn handle(&mut self, event: Event) -> Result<(), AdminError> {
         match (event, self.sink) {
             (Event::Skipped(skipped), _) if self.is_script(&skipped) => {}
-            (Event::Skipped(skipped), _) => {
+            (Event::Skipped(mut skipped), _) => {
                 if !skipped.is_mail && skipped.path.ends_with(".sieve") {
-                    self.summary
-                        .warn(skipped.path.clone(), NO_SCRIPTS.to_owned());
+                    (skipped.reason, skipped.is_mail) = (NO_SCRIPTS.to_owned(), true);
                 }
                 self.summary.skip(skipped);
             }
@@ -327,7 +335,8 @@ impl Import<'_> {
                 {
                     self.summary.warn(mailbox.to_string(), note);
                 }
-                let folder = sink.open(&mailbox, uids).await?;
+                let mut folder = sink.open(&mailbox, uids).await?;
+                folder.recall(mailbox.as_str(), self.removed).await?;
                 self.open.insert(mailbox, folder);
             }
             (Event::Message(message), Some(_)) => self.add(*message).await?,
@@ -347,7 +356,7 @@ impl Import<'_> {
         let folder = self.open.get_mut(&message.mailbox);
         let folder = folder.expect("a mailbox is opened before its messages");
         self.pending += message.size;
-        folder.add(for_sink(message)).await?;
+        folder.add(for_sink(message, &mut self.keys)?).await?;
         if self.open.len() > 1 && self.pending > MAX_PENDING {
             self.pending = 0;
             for folder in self.open.values_mut() {
@@ -363,7 +372,8 @@ impl Import<'_> {
             return self.handle(Event::Message(Box::new(message))).await;
         };
         let label = message.label.clone();
-        if let Some(text) = folder.add_version(for_sink(message)).await? {
+        let message = for_sink(message, &mut self.keys)?;
+        if let Some(text) = folder.add_version(message).await? {
             self.summary.warn(label, text.to_owned());
         }
         Ok(())
@@ -372,8 +382,12 @@ impl Import<'_> {
     async fn close(&mut self, sink: &Sink) -> Result<(), AdminError> {
         while let Some((mailbox, folder)) = self.open.pop_first() {
             let mut report = folder.finish().await?;
-            if let Some(text) = report.keyword_warning.take() {
-                self.summary.warn(mailbox.to_string(), text);
+            if let Some(reason) = report.keyword_warning.take() {
+                self.summary.skip(Skipped {
+                    path: mailbox.to_string(),
+                    reason,
+                    is_mail: true,
+                });
             }
             // Without a list, a repeated import must not undo what the user has unsubscribed from.
             let subscribe = match &self.subscriptions {
@@ -389,14 +403,20 @@ impl Import<'_> {
     }
 }
 
-fn for_sink(message: Message) -> sink::Message {
-    sink::Message {
+/// `keys` has counted the earlier messages of each mailbox, also those from other files.
+fn for_sink(
+    mut message: Message,
+    keys: &mut BTreeMap<MailboxName, Keys>,
+) -> Result<sink::Message, AdminError> {
+    let keys = keys.entry(message.mailbox).or_default();
+    let key = keys.next_key(&mut message.content, &message.label)?;
+    Ok(sink::Message {
         content: message.content,
         attributes: message.attributes,
         date_offset: 0,
         uid: message.uid,
         pop3_uidl: message.pop3_uidl,
-        source: message.source,
+        identity: Identity::Imported(key),
         label: message.label,
-    }
+    })
 }

@@ -3,13 +3,15 @@
 //! Small messages are sent in batches, and the next batch is read and scanned while the store commits
 //! the previous one. Large messages are streamed.
 //!
-//! A run can be repeated: messages that the mailbox already has are counted, not stored again. A folder
+//! A run can be repeated: messages that the mailbox has, or that the account remembers, are only counted. A folder
 //! that keeps its UIDs stops at the first message over quota, so that a repeat can still give out the rest.
 
 mod batch;
+mod keys;
 mod keywords;
 mod late;
 mod mailbox_limit;
+mod memory;
 mod rejection;
 mod roles;
 mod room;
@@ -38,9 +40,12 @@ use super::held::{Among, Held};
 use crate::target::{ANSWER, Target, patiently};
 use crate::{AdminError, is_new};
 use batch::Batches;
+pub(crate) use keys::{DIGESTED, Key, Keys, digest, stem};
 use keywords::Keywords;
 use late::Late;
 pub(crate) use mailbox_limit::check_mailbox_limit;
+pub(crate) use memory::Removed;
+use memory::{KEYS_PER_CALL, Memory};
 use rejection::Rejection;
 use room::Room;
 pub(crate) use versions::INCOMPLETE;
@@ -69,10 +74,27 @@ pub(crate) struct Message {
     /// Its POP3 UIDL at the source; only kept in INBOX. Ignored unless it is 1 to 70 visible ASCII
     /// characters (RFC 1939 section 7).
     pub(crate) pop3_uidl: Option<String>,
-    /// Equal in every run for the same message of the same source, and different for any other.
-    pub(crate) source: Vec<u8>,
+    /// How a repeated run recognises it.
+    pub(crate) identity: Identity,
     /// Names the message in [`Report::refused`], such as its path.
     pub(crate) label: String,
+}
+
+/// Equal in every run for the same message, and different for any other in its mailbox.
+pub(crate) enum Identity {
+    /// The account remembers it; see [`Folder::recall`].
+    Imported(Key),
+    /// A restore must bring deleted mail back, so only the upload id has this.
+    Restored(String),
+}
+
+impl Identity {
+    fn key(&self) -> Option<Key> {
+        match self {
+            Self::Imported(key) => Some(*key),
+            Self::Restored(_) => None,
+        }
+    }
 }
 
 /// The UID state of a folder at the source.
@@ -106,6 +128,8 @@ pub(crate) struct Report {
     pub(crate) octets: u64,
     /// Messages that an earlier run stored.
     pub(crate) known: u64,
+    /// Those of them that the user has deleted or moved since.
+    pub(crate) removed: u64,
     /// Messages that the store rejected, such as for size or quota.
     pub(crate) refused: Vec<Refused>,
     /// Whether the source's UIDs are kept.
@@ -192,6 +216,7 @@ impl Sink {
             sink: self,
             name: name.clone(),
             mailbox: state.mailbox,
+            mod_seq: state.highest_mod_seq,
             source,
             source_uids_below: begun.source_uids_below,
             is_sealed: false,
@@ -200,6 +225,7 @@ impl Sink {
             keywords: Keywords::new(&state, listing.extra_keywords),
             late: Late::new(),
             held: Held::of(&self.account, &state).await?,
+            memory: Memory::default(),
             versions: Versions::default(),
             batches: Batches::new(self, name),
             outcomes: None,
@@ -207,6 +233,7 @@ impl Sink {
                 stored: 0,
                 octets: 0,
                 known: 0,
+                removed: 0,
                 refused: Vec::new(),
                 uids,
                 is_over_quota: false,
@@ -215,8 +242,8 @@ impl Sink {
         })
     }
 
-    /// Adds a message to the account's held mail; `finish.origin` says how it was kept. `source` is as in
-    /// [`Message`]. Returns why the store rejected it, if it did.
+    /// Adds a message to the account's held mail; `finish.origin` says how it was kept. `source` is its
+    /// [`Identity`]. Returns why the store rejected it, if it did.
     pub(crate) async fn keep_held(
         &self,
         finish: AppendFinish,
@@ -324,6 +351,9 @@ fn uids(source: Option<SourceUids>, answer: ImportMailboxResponse) -> Uids {
         UidOutcome::Kept => Uids::Kept,
         UidOutcome::HadMail => Uids::New("the mailbox already had mail"),
         UidOutcome::NewMail => Uids::New("other mail has taken UIDs that the source uses"),
+        UidOutcome::AddedAbove => Uids::New(
+            "the mailbox has received other mail, so only the messages from before that keep their UIDs",
+        ),
         UidOutcome::ValidityUsed => Uids::New("the account has already used this UIDVALIDITY"),
         UidOutcome::TooHigh => Uids::New("the source's UIDs are nearly used up"),
         UidOutcome::Unspecified => Uids::New("the store gave no reason"),
@@ -335,6 +365,8 @@ pub(crate) struct Folder<'a> {
     sink: &'a Sink,
     name: MailboxName,
     mailbox: u64,
+    /// HIGHESTMODSEQ when it was opened.
+    mod_seq: u64,
     source: Option<SourceUids>,
     source_uids_below: u32,
     /// Whether the store was told that all messages with UIDs have been sent.
@@ -345,6 +377,7 @@ pub(crate) struct Folder<'a> {
     keywords: Keywords,
     late: Late,
     held: Held,
+    memory: Memory,
     versions: Versions,
     batches: Batches,
     /// Set by [`Sink::track`].
@@ -372,8 +405,14 @@ impl Folder<'_> {
             (Some(_), None) if !self.is_sealed => self.seal().await?,
             _ => {}
         }
+        if self.memory.unsaved.len() >= KEYS_PER_CALL {
+            self.save_keys().await?;
+        }
         if self.is_known(&mut message, size).await? {
-            self.report.known += 1;
+            self.count_known(&message);
+            return Ok(());
+        }
+        if self.was_imported(&mut message, size).await? {
             return Ok(());
         }
         if !self.is_keeping_uids() {
@@ -402,12 +441,18 @@ impl Folder<'_> {
         if !is_batched {
             self.flush().await?;
         }
+        let key = message.identity.key();
         if self.report.uids == Uids::Unfinished {
             let (label, uid) = (message.label, Err(Rejection::over_quota()));
-            self.count(Outcome { label, size, uid });
+            self.count(Outcome {
+                label,
+                key,
+                size,
+                uid,
+            });
             return Ok(());
         }
-        let upload_id = self.upload_id(&message.source);
+        let upload_id = self.upload_id(&message.identity);
         let mut finish = AppendFinish {
             system_flags: convert::system_flag_bits(&message.attributes.flags),
             keywords: self.keywords.fitting(&message.attributes.flags, 1),
@@ -426,7 +471,7 @@ impl Folder<'_> {
                 content: content.into(),
                 finish: Some(finish),
             };
-            for outcome in self.batches.push(batched, message.label).await? {
+            for outcome in self.batches.push(batched, message.label, key).await? {
                 self.count(outcome);
             }
             return Ok(());
@@ -439,7 +484,12 @@ impl Folder<'_> {
         };
         let (mail, label) = (self.sink.account.mail(), message.label);
         let uid = stream::append(mail, begin, finish, &mut message.content, &label).await?;
-        self.count(Outcome { label, size, uid });
+        self.count(Outcome {
+            label,
+            key,
+            size,
+            uid,
+        });
         Ok(())
     }
 
@@ -498,7 +548,7 @@ impl Folder<'_> {
         while let Some((message, size)) = self.late.pop()? {
             self.send(message, size).await?;
         }
-        self.flush().await?;
+        self.commit().await?;
         if self.report.uids == Uids::Kept && (self.is_renumbered || self.report.stored > stored) {
             self.report.uids = Uids::New(RENUMBERED);
         }
@@ -563,15 +613,32 @@ impl Folder<'_> {
         }
     }
 
-    /// The store remembers this for `store.appended_ttl`, also if the message is moved meanwhile.
-    fn upload_id(&self, source: &[u8]) -> String {
-        let account = self.sink.account.account.account;
-        let mut name = format!("{account}\0{}\0", self.name).into_bytes();
-        name.extend_from_slice(source);
-        format!("import-{}", blake3::hash(&name).to_hex())
+    /// Lets the store drop a repeated call, and the same message from an import that runs beside this one.
+    fn upload_id(&self, identity: &Identity) -> String {
+        let prefix = format!("{}\0{}\0", self.sink.account.account.account, self.name);
+        let name = match identity {
+            Identity::Imported(key) => format!("{prefix}{key:x} {}", self.memory.attempt),
+            Identity::Restored(source) => format!("{prefix}{source}"),
+        };
+        format!("import-{}", blake3::hash(name.as_bytes()).to_hex())
     }
 
-    fn count(&mut self, Outcome { label, size, uid }: Outcome) {
+    /// Counts a message that the mailbox already has.
+    fn count_known(&mut self, message: &Message) {
+        self.report.known += 1;
+        self.memory.add(message.identity.key());
+    }
+
+    fn count(
+        &mut self,
+        Outcome {
+            label,
+            key,
+            size,
+            uid,
+        }: Outcome,
+    ) {
+        self.memory.add(key.filter(|_| uid.is_ok()));
         if uid.as_ref().is_err_and(|rejection| rejection.is_over_quota) {
             self.report.is_over_quota = true;
             if self.is_keeping_uids() {
@@ -597,6 +664,7 @@ impl Folder<'_> {
 /// The store's answer for one message.
 struct Outcome {
     label: String,
+    key: Option<Key>,
     size: u64,
     /// Its UID, or why it was rejected.
     uid: Result<u32, Rejection>,

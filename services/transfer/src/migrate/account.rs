@@ -1,6 +1,7 @@
 //! Copies one account, folder by folder.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use postino_types::MailboxName;
@@ -12,9 +13,12 @@ use super::report::{AccountReport, FolderReport};
 use super::server::SourceError;
 use super::source::Source;
 use super::state::StateFiles;
-use super::{Migration, Vanished, acls, scripts};
+use super::{Migration, Mode, Vanished, acls, scripts, views};
 use crate::AdminError;
 use crate::archive::sink::Sink;
+
+const NOT_COMPARED: &str =
+    "not compared with the other folders (--virtual-folders copies it in full)";
 
 /// Why a folder or an account was not copied completely.
 #[derive(Debug, thiserror::Error)]
@@ -25,6 +29,16 @@ pub(super) enum Failure {
     Store(#[from] AdminError),
     #[error("state directory: {0}")]
     State(#[from] io::Error),
+}
+
+impl Failure {
+    /// Whether the account's other folders would fail too.
+    fn ends_account(&self) -> bool {
+        matches!(
+            self,
+            Self::Source(SourceError::NoSession(_) | SourceError::Throttled(_))
+        )
+    }
 }
 
 pub(super) async fn copy(migration: &Migration, login: &Login) -> AccountReport {
@@ -73,9 +87,13 @@ async fn copy_folders(
         vanished: migration.vanished,
         all_copied: false,
         subscribed,
+        remainders: BTreeMap::new(),
+        claims: RefCell::default(),
+        removed: migration.removed,
     };
     run.check_limit(&folders).await?;
     let notes = run.assign_roles(&folders).await;
+    let mut compared = None;
     for folder in &folders {
         let mut report = FolderReport::new(&folder.shown);
         if let Some(note) = notes.get(folder.wire.as_str()) {
@@ -84,6 +102,21 @@ async fn copy_folders(
         let outcome = match &folder.destination {
             Destination::Mailbox(name) => {
                 copy_folder(&run, source, folder, name, &mut report).await
+            }
+            Destination::Remainder(name) => {
+                if compared.is_none() {
+                    compared = Some(match compare(&mut run, source, &folders).await {
+                        Err(failure) if failure.ends_account() => return Err(failure),
+                        outcome => outcome,
+                    });
+                }
+                match &compared {
+                    Some(Err(failure)) => {
+                        report.error = Some(format!("{NOT_COMPARED}: {failure}"));
+                        Ok(())
+                    }
+                    _ => copy_folder(&run, source, folder, name, &mut report).await,
+                }
             }
             Destination::Ignored(why) => {
                 report.note(&format!("not copied: {why}"));
@@ -97,18 +130,21 @@ async fn copy_folders(
         reports.push(report);
         outcome?;
     }
-    acls::copy(migration, login, sink.address(), source, &folders, reports).await?;
+    // A virtual folder's ACL does not apply to the mailbox that takes its remainder.
+    let real = &folders[..folders.partition_point(|folder| !folder.is_view())];
+    acls::copy(migration, login, sink.address(), source, real, reports).await?;
     if migration.vanished == Vanished::Expunge {
-        let listed: Vec<&str> = folders.iter().map(|folder| folder.wire.as_str()).collect();
+        let keys = |it: &SourceFolder| [it.wire.clone(), folders::remainder_key(&it.wire)];
+        let listed: Vec<String> = folders.iter().flat_map(keys).collect();
         // A message or folder that left the source may have moved. Its old copies stay until all is copied.
-        run.all_copied = reports.iter().all(FolderReport::is_complete);
+        run.all_copied = reports.iter().all(FolderReport::has_all_messages);
         for (folder, report) in folders.iter().zip(reports.iter_mut()) {
             if report.to_expunge > 0 {
                 expunge_vanished(&run, source, folder, report).await?;
             }
         }
         for wire in run.files.others(&listed)? {
-            let mut report = FolderReport::new(&folders::decoded(&wire));
+            let mut report = FolderReport::new(&folders::decoded(folders::of_state_key(&wire)));
             report.note("the folder is no longer on the source");
             if run.all_copied {
                 let outcome = run.expunge_folder(&wire, &mut report).await;
@@ -120,6 +156,22 @@ async fn copy_folders(
     Ok(())
 }
 
+/// Finds what only the virtual folders have.
+async fn compare(
+    run: &mut FolderRun<'_>,
+    source: &mut Source<'_>,
+    folders: &[SourceFolder],
+) -> Result<(), Failure> {
+    let mut known = run.files.load_fingerprints()?;
+    let listed = run.claims.get_mut().highest_uids();
+    let found = views::remainders(source, folders, listed, &mut known).await;
+    if run.mode == Mode::Write {
+        run.files.save_fingerprints(&known)?;
+    }
+    run.remainders = found?;
+    Ok(())
+}
+
 /// Compares a folder again, now that its vanished messages may be expunged.
 async fn expunge_vanished(
     run: &FolderRun<'_>,
@@ -128,7 +180,7 @@ async fn expunge_vanished(
     report: &mut FolderReport,
 ) -> Result<(), Failure> {
     match &folder.destination {
-        Destination::Mailbox(name) if run.all_copied => {
+        Destination::Mailbox(name) | Destination::Remainder(name) if run.all_copied => {
             let known = report.known;
             let outcome = copy_folder(run, source, folder, name, report).await;
             report.known = known;
@@ -150,9 +202,7 @@ async fn copy_folder(
     report: &mut FolderReport,
 ) -> Result<(), Failure> {
     match run.copy(source, folder, name, report).await {
-        Err(failure @ Failure::Source(SourceError::NoSession(_) | SourceError::Throttled(_))) => {
-            Err(failure)
-        }
+        Err(failure) if failure.ends_account() => Err(failure),
         outcome => {
             report.error = outcome.err().map(|failure| failure.to_string());
             Ok(())

@@ -62,7 +62,12 @@ pub(super) struct ImapArgs {
     /// never deleted.
     #[arg(long)]
     pub(super) expunge: bool,
-    /// Also copy virtual folders, such as Gmail's All Mail, Starred and Important.
+    /// Also copy messages that were copied earlier, and deleted or moved in Postino since. A moved message
+    /// is then in both mailboxes.
+    #[arg(long)]
+    pub(super) again: bool,
+    /// Copy virtual folders, such as Gmail's All Mail, Starred and Important, in full. By default, only
+    /// the messages that no other folder has are copied, to Archive.
     #[arg(long)]
     pub(super) virtual_folders: bool,
     /// Port of the source's ManageSieve server, from which Sieve scripts are copied.

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::plan::Mailbox;
-use super::state::{Copied, DIGESTED, digest};
+use super::state::Copied;
 use crate::AdminError;
-use crate::archive::sink::Sink;
+use crate::archive::sink::{DIGESTED, Sink, digest};
 
 /// Stored messages that no source message has claimed. Each can be claimed once.
 #[derive(Debug, Default)]

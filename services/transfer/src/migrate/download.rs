@@ -9,7 +9,7 @@ use tempfile::SpooledTempFile;
 use super::fetched::Items;
 use super::server::SourceError;
 use super::source::Source;
-use super::state::digest;
+use crate::archive::sink::digest;
 
 /// The most bytes asked for with one command. Larger messages are fetched in parts.
 const REQUEST_SIZE: u64 = 2 << 20;
@@ -68,7 +68,7 @@ pub(super) async fn download(
 }
 
 async fn in_parts(source: &mut Source<'_>, message: &Wanted) -> Result<Download, SourceError> {
-    let mut content = Content::new();
+    let (mut content, mut longest) = (Content::new(), 0);
     loop {
         let items = Items::Part {
             offset: content.size,
@@ -83,16 +83,24 @@ async fn in_parts(source: &mut Source<'_>, message: &Wanted) -> Result<Download,
         if let Err(why) = content.append(&part) {
             return Ok(Some(Err(why)));
         }
-        // Some servers only estimate the size, and some send less than was asked for.
-        let is_last = part.len() as u64 != REQUEST_SIZE && content.size > message.size;
-        if content.size == message.size || part.is_empty() || is_last {
+        let length = part.len() as u64;
+        if is_last(length, longest, content.size >= message.size) {
             return Ok(Some(Ok(content)));
         }
+        longest = length.max(longest);
         if content.size > message.size * 2 {
             let why = "the source sent far more than the message's size";
             return Ok(Some(Err(why.to_owned())));
         }
     }
+}
+
+/// Whether a part of this length ends a message. `longest` is the longest earlier part.
+///
+/// RFC822.SIZE alone does not decide, since some servers estimate it. Neither does the length alone: some send
+/// less than was asked for, and some send the whole message.
+fn is_last(length: u64, longest: u64, has_stated_size: bool) -> bool {
+    length == 0 || length > REQUEST_SIZE || (length < longest && has_stated_size)
 }
 
 impl Content {
@@ -111,5 +119,36 @@ impl Content {
         self.size += part.len() as u64;
         let written = self.file.write_all(part);
         written.map_err(|error| temporary::unwritable(error).to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_is_read_to_its_end_whatever_size_the_source_states() {
+        const MIB: u64 = 1 << 20;
+        for size in [800_000, 2 * MIB, 3_000_000, 4 * MIB, 5 * MIB + 1] {
+            for stated in [size, size * 21 / 20, size * 3, 3 * MIB, 4 * MIB] {
+                for cap in [REQUEST_SIZE, MIB, 100_000] {
+                    let (mut read, mut longest) = (0, 0);
+                    loop {
+                        let length = cap.min(size - read);
+                        read += length;
+                        if is_last(length, longest, read >= stated) {
+                            break;
+                        }
+                        longest = length.max(longest);
+                    }
+                    assert_eq!(read, size, "stated as {stated}, in parts of {cap}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_whole_message_instead_of_a_part_is_not_asked_for_again() {
+        assert!(is_last(REQUEST_SIZE + 1, 0, false));
     }
 }

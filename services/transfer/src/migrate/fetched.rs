@@ -5,6 +5,9 @@ use std::fmt;
 use async_imap::imap_proto::{AttributeValue, Response};
 use jiff::fmt::strtime;
 
+/// Messages per request. Keeps command lines below 8 KiB (RFC 7162 section 4).
+pub(super) const ROUND: usize = 500;
+
 /// What to fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Items {
@@ -30,6 +33,7 @@ pub(super) struct Fetched {
     pub(super) size: Option<u64>,
     /// Unix milliseconds and the zone's offset in minutes; `None` if the date is invalid.
     pub(super) date: Option<(i64, i32)>,
+    /// Empty for NIL.
     pub(super) body: Option<Vec<u8>>,
 }
 
@@ -46,7 +50,7 @@ impl Fetched {
                 AttributeValue::Rfc822Size(size) => fetched.size = Some(u64::from(*size)),
                 AttributeValue::InternalDate(text) => fetched.date = date(text),
                 AttributeValue::BodySection { data, .. } => {
-                    fetched.body = data.as_deref().map(<[u8]>::to_vec);
+                    fetched.body = Some(data.as_deref().unwrap_or_default().to_vec());
                 }
                 _ => {}
             }
@@ -55,12 +59,19 @@ impl Fetched {
     }
 
     /// Whether this answers a request for `items`. Servers send an empty string or NIL for a message
-    /// that was expunged meanwhile (RFC 2180 section 4.1.3).
+    /// that was expunged meanwhile (RFC 2180 section 4.1.3), and also for a part beyond the end of a
+    /// message (RFC 9051 section 6.4.5).
     pub(super) fn has(&self, items: Items) -> bool {
         match items {
             Items::DateAndSize => self.size.is_some(),
-            Items::Whole | Items::Part { .. } => self.body.as_ref().is_some_and(|b| !b.is_empty()),
+            Items::Whole | Items::Part { offset: 0, .. } => self.body.is_some() && !self.is_empty(),
+            Items::Part { .. } => self.body.is_some(),
         }
+    }
+
+    /// Whether it has a body without any octets.
+    pub(super) fn is_empty(&self) -> bool {
+        self.body.as_ref().is_some_and(Vec::is_empty)
     }
 }
 
@@ -95,6 +106,18 @@ mod tests {
         ] {
             assert_eq!(date(text), expected, "{text}");
         }
+    }
+
+    #[test]
+    fn an_empty_part_is_an_answer_only_beyond_the_start() {
+        let part = |offset| Items::Part { offset, length: 9 };
+        let empty = Fetched {
+            body: Some(Vec::new()),
+            ..Fetched::default()
+        };
+        let answers = [Items::Whole, part(0), part(1)].map(|items| empty.has(items));
+        assert_eq!(answers, [false, false, true]);
+        assert!(!Fetched::default().has(part(1)));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Brings one mailbox up to date with its source folder: messages, flags, expunges, subscription.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use postino_archive::roles;
@@ -8,18 +9,24 @@ use postino_types::{FlagSet, MailboxName};
 
 use super::account::Failure;
 use super::candidates::Candidates;
-use super::folders::SourceFolder;
+use super::claims::Claims;
+use super::folders::{SourceFolder, of_state_key};
 use super::meter::Meter;
 use super::plan::{Listing, Mailbox, flag_set, merged, plan};
 use super::report::FolderReport;
+use super::server::SourceError;
 use super::source::Source;
 use super::state::{Copied, FolderState, StateFiles};
 use super::transfer::Transfer;
+use super::views::Remainder;
 use super::{Mode, Vanished};
 use crate::archive::sink::{
-    Folder, RENUMBERED, Sink, SourceUids, UNFINISHED, Uids, check_mailbox_limit,
+    Folder, Keys, RENUMBERED, Removed, Sink, SourceUids, UNFINISHED, Uids, check_mailbox_limit,
 };
 use crate::{AdminError, output};
+
+const LAST_COPIES: &str =
+    "copies that were not expunged, since the source may have their message in another folder";
 
 /// What the folders of one account share.
 pub(super) struct FolderRun<'a> {
@@ -33,6 +40,10 @@ pub(super) struct FolderRun<'a> {
     pub(super) all_copied: bool,
     /// The subscribed folders on the source, in modified UTF-7.
     pub(super) subscribed: BTreeSet<String>,
+    /// What is to be copied of each virtual folder, once they have been compared with the others.
+    pub(super) remainders: BTreeMap<String, Remainder>,
+    pub(super) claims: RefCell<Claims>,
+    pub(super) removed: Removed,
 }
 
 impl FolderRun<'_> {
@@ -43,13 +54,29 @@ impl FolderRun<'_> {
         name: &MailboxName,
         report: &mut FolderReport,
     ) -> Result<(), Failure> {
-        let selected = source.examine(&from.wire).await?;
-        let listing = source.flags(selected).await?;
+        let (selected, mut listing) = source.select(&from.wire).await?;
+        let unlisted = (selected.exists as usize).saturating_sub(listing.len());
+        if unlisted > 0 {
+            let why = "the source counts them, but does not list them".to_owned();
+            report.skip(format!("{unlisted} of {} messages", selected.exists), why);
+        }
+        let key = from.state_key();
+        let last_run = self.last_run(&key).await?;
+        if let Some(remainder) = self.remainders.get(&from.wire) {
+            if remainder.uid_validity != selected.uid_validity {
+                return Err(SourceError::Replaced.into());
+            }
+            listing.retain(|uid, _| remainder.uids.contains(uid));
+            report.note("a virtual folder; only the messages that no other folder has are copied");
+            if listing.is_empty() && last_run.is_none() {
+                return Ok(());
+            }
+        }
         report.messages = listing.len() as u64;
-        let last_run = self.last_run(&from.wire).await?;
+        let mapped = name.to_string();
         let (mut state, name) = last_run.unwrap_or_else(|| (FolderState::default(), name.clone()));
         report.mailbox = Some(name.to_string());
-        state.folder.clone_from(&from.wire);
+        (state.folder, state.mapped) = (key, Some(mapped));
         if state.source_uid_validity != selected.uid_validity && !state.messages.is_empty() {
             report.note("UIDVALIDITY changed on the source; messages were compared by content");
             state
@@ -59,14 +86,11 @@ impl FolderRun<'_> {
         }
         state.source_uid_validity = selected.uid_validity;
 
-        let uids = SourceUids {
+        let uids = (!from.is_view()).then_some(SourceUids {
             uid_validity: selected.uid_validity,
             uid_next: selected.uid_next,
-        };
-        let mut folder = match self.mode {
-            Mode::DryRun => None,
-            Mode::Write => Some(self.sink.track(&name, Some(uids)).await?),
-        };
+        });
+        let mut folder = self.open(&name, uids, &state).await?;
         let target = self.find(|mailbox| mailbox.name == name.as_str()).await?;
         let target = target.unwrap_or_default();
         // Tracking may have changed the UIDVALIDITY, by which an interrupted run finds its state.
@@ -74,16 +98,24 @@ impl FolderRun<'_> {
             self.save(&mut state).await?;
         }
         let mailbox = self.messages(target.mailbox).await?;
-        let copied = std::mem::take(&mut state.messages);
-        let plan = plan(copied, &listing, &mailbox, target.uid_next);
+        let mut copied = std::mem::take(&mut state.messages);
+        copied.retain(|copy| {
+            let has_left = copy.source_uid != 0 && !listing.contains_key(&copy.source_uid);
+            has_left || self.is_copied(copy, &mailbox, folder.as_ref())
+        });
+        state.mailbox = target.mailbox;
+        let mut plan = plan(copied, &listing, &mailbox, target.uid_next);
+        plan.unclaimed
+            .retain(|uid| !self.claims.borrow().is_foreign(&state, *uid));
+        forget(folder.as_mut(), &plan.gone).await?;
         report.known = plan.known.len() as u64;
         let mut transfer = Transfer {
             sink: self.sink,
             meter: self.meter,
             listing: &listing,
-            mod_seq: target.highest_mod_seq,
+            keys: Keys::after(plan.known.iter().map(Copied::stem)),
             source_uid_validity: selected.uid_validity,
-            shares_uids: target.uid_validity == selected.uid_validity,
+            shares_uids: uids.is_some() && target.uid_validity == selected.uid_validity,
             candidates: Candidates::new(target.mailbox, &mailbox, plan.vanished, &plan.unclaimed),
             known: plan.known,
             pending: HashMap::new(),
@@ -97,7 +129,13 @@ impl FolderRun<'_> {
         }
         let mut vanished = transfer.candidates.take_vanished();
         state.messages = transfer.known;
-        state.mailbox = target.mailbox;
+        let highest_uid = listing.keys().next_back().copied().unwrap_or(0);
+        self.claims.borrow_mut().add(&state, highest_uid);
+        if let Some(folder) = &folder {
+            for copy in &mut state.messages {
+                copy.is_remembered = folder.memory().has_stem(copy.stem());
+            }
+        }
 
         // From here on the state is saved whatever fails.
         if outcome.is_ok() {
@@ -105,8 +143,8 @@ impl FolderRun<'_> {
                 self.update_flags(folder.as_mut(), &mut state, &listing, report)
                     .await?;
                 // A skipped message may be the original of a copy that seems to have vanished.
-                if report.is_complete() {
-                    self.expunge(folder.as_mut(), state.mailbox, &mut vanished, report)
+                if report.has_all_messages() {
+                    self.expunge(folder.as_mut(), &state, &mut vanished, report)
                         .await?;
                 }
                 match folder.take() {
@@ -118,6 +156,30 @@ impl FolderRun<'_> {
         }
         state.messages.append(&mut vanished);
         outcome.and(self.save(&mut state).await)
+    }
+
+    /// Opens the mailbox of a folder, unless this is a dry run.
+    async fn open(
+        &self,
+        name: &MailboxName,
+        uids: Option<SourceUids>,
+        state: &FolderState,
+    ) -> Result<Option<Folder<'_>>, AdminError> {
+        if self.mode == Mode::DryRun {
+            return Ok(None);
+        }
+        let mut folder = self.sink.track(name, uids).await?;
+        let mapped = state.mapped.as_deref().unwrap_or(name.as_str());
+        folder.recall(mapped, self.removed).await?;
+        Ok(Some(folder))
+    }
+
+    /// Whether a source message counts as copied. One without a copy does not if the account has forgotten it, as
+    /// after a restore from an earlier backup.
+    fn is_copied(&self, copy: &Copied, mailbox: &Mailbox, folder: Option<&Folder<'_>>) -> bool {
+        let is_forgotten = folder.is_some_and(|it| !it.memory().has_stem(copy.stem()));
+        let is_lost = copy.is_remembered && is_forgotten;
+        mailbox.contains_key(&copy.uid) || (self.removed == Removed::Skip && !is_lost)
     }
 
     /// Fails if the folders do not fit into the account. A repeated run is not checked, so that it still updates
@@ -178,17 +240,16 @@ impl FolderRun<'_> {
         wire: &str,
         report: &mut FolderReport,
     ) -> Result<(), Failure> {
-        let Some((state, name)) = self.last_run(wire).await? else {
+        let Some((mut state, name)) = self.last_run(wire).await? else {
             return Ok(());
         };
         report.mailbox = Some(name.to_string());
         let mailbox = self.messages(state.mailbox).await?;
-        let mut vanished = plan(state.messages, &Listing::new(), &mailbox, 0).vanished;
-        let mut folder = match self.mode {
-            Mode::DryRun => None,
-            Mode::Write => Some(self.sink.track(&name, None).await?),
-        };
-        self.expunge(folder.as_mut(), state.mailbox, &mut vanished, report)
+        let copied = std::mem::take(&mut state.messages);
+        let plan = plan(copied, &Listing::new(), &mailbox, u32::MAX);
+        let mut vanished = [plan.vanished, plan.gone].concat();
+        let mut folder = self.open(&name, None, &state).await?;
+        self.expunge(folder.as_mut(), &state, &mut vanished, report)
             .await?;
         if self.mode == Mode::Write {
             self.files.remove(wire)?;
@@ -264,30 +325,40 @@ impl FolderRun<'_> {
     /// Expunges the copies of messages that left the source, if that was asked for.
     async fn expunge(
         &self,
-        folder: Option<&mut Folder<'_>>,
-        id: u64,
+        mut folder: Option<&mut Folder<'_>>,
+        state: &FolderState,
         vanished: &mut Vec<Copied>,
         report: &mut FolderReport,
     ) -> Result<(), AdminError> {
         if vanished.is_empty() {
             return Ok(());
         }
-        let mailbox = self.messages(id).await?;
-        vanished.retain(|copy| mailbox.contains_key(&copy.uid));
-        let mut uids: Vec<u32> = vanished.iter().map(|copy| copy.uid).collect();
-        uids.sort_unstable();
-        match (self.vanished, uids.len()) {
+        let mailbox = self.messages(state.mailbox).await?;
+        let gone = Vec::from_iter(vanished.extract_if(.., |it| !mailbox.contains_key(&it.uid)));
+        forget(folder.as_deref_mut(), &gone).await?;
+        vanished.retain(|copy| !self.claims.borrow().is_foreign(state, copy.uid));
+        match (self.vanished, vanished.len()) {
             (_, 0) => {}
             (Vanished::Keep, count) => report.note(&format!(
                 "copies of messages that are no longer on the source: {count}; --expunge deletes them"
             )),
             (Vanished::Expunge, count) if !self.all_copied && self.mode == Mode::Write => { report.to_expunge = count; }
-            (Vanished::Expunge, count) => {
+            (Vanished::Expunge, _) => {
+                let is_spare = |copy: &Copied| !self.claims.borrow().needs(state, copy);
+                let spare = Vec::from_iter(vanished.iter().filter(|it| is_spare(it)).cloned());
+                // First, so that a failure leaves no message that is remembered but has no copy.
+                forget(folder.as_deref_mut(), &spare).await?;
                 if let Some(folder) = folder {
+                    let mut uids = Vec::from_iter(spare.iter().map(|copy| copy.uid));
+                    uids.sort_unstable();
                     folder.expunge(&uids).await?;
                 }
-                report.expunged = count as u64;
-                vanished.clear();
+                report.expunged = spare.len() as u64;
+                vanished.retain(|copy| !is_spare(copy));
+                if !vanished.is_empty() {
+                    let count = vanished.len();
+                    report.note(&format!("{LAST_COPIES}: {count}"));
+                }
             }
         }
         Ok(())
@@ -300,10 +371,11 @@ impl FolderRun<'_> {
         state: &mut FolderState,
         report: &mut FolderReport,
     ) -> Result<(), AdminError> {
-        let is_renumbered = |copy: &Copied| copy.source_uid != 0 && copy.uid != copy.source_uid;
+        let is_renumbered =
+            |copy: &Copied| copy.source_uid != 0 && copy.uid != 0 && copy.uid != copy.source_uid;
         let finished = folder.finish().await?;
         if let Some(text) = &finished.keyword_warning {
-            report.note(text);
+            report.omit(text);
         }
         let uids = match finished.uids {
             Uids::Kept if state.messages.iter().any(is_renumbered) => Uids::New(RENUMBERED),
@@ -317,7 +389,7 @@ impl FolderRun<'_> {
             }
             _ => {}
         }
-        let subscribed = self.subscribed.contains(&state.folder);
+        let subscribed = self.subscribed.contains(of_state_key(&state.folder));
         match (state.subscribed, subscribed) {
             (false, true) => {
                 self.sink.subscribe(name).await?;
@@ -346,5 +418,17 @@ impl FolderRun<'_> {
             id => self.sink.stored(id).await?,
         };
         Ok(stored.into_iter().map(|row| (row.uid, row)).collect())
+    }
+}
+
+/// Lets the account forget messages that have left the source folder, so that they are copied if they come back.
+async fn forget(folder: Option<&mut Folder<'_>>, copies: &[Copied]) -> Result<(), AdminError> {
+    match folder {
+        Some(folder) => {
+            folder
+                .forget(&Vec::from_iter(copies.iter().map(Copied::stem)))
+                .await
+        }
+        None => Ok(()),
     }
 }

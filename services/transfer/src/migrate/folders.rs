@@ -24,7 +24,20 @@ impl SourceFolder {
     pub(super) fn mailbox(&self) -> Option<&MailboxName> {
         match &self.destination {
             Destination::Mailbox(name) => Some(name),
-            Destination::Ignored(_) | Destination::Invalid(_) => None,
+            Destination::Remainder(_) | Destination::Ignored(_) | Destination::Invalid(_) => None,
+        }
+    }
+
+    /// Whether it is a virtual folder of which only the remainder is copied.
+    pub(super) fn is_view(&self) -> bool {
+        matches!(self.destination, Destination::Remainder(_))
+    }
+
+    /// Names the folder's state. A remainder and a full copy of one folder have different states.
+    pub(super) fn state_key(&self) -> String {
+        match self.is_view() {
+            true => remainder_key(&self.wire),
+            false => self.wire.clone(),
         }
     }
 }
@@ -32,20 +45,24 @@ impl SourceFolder {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Destination {
     Mailbox(MailboxName),
+    /// Gets the messages that no other folder has.
+    Remainder(MailboxName),
     /// Left out on purpose, and why.
     Ignored(&'static str),
     /// No mailbox can have this name, and why.
     Invalid(String),
 }
 
-/// Whether folders that only show the messages of other folders are copied.
+/// What happens to folders that show the messages of other folders.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Virtual {
-    Ignore,
+    /// The messages that no other folder has go to Archive.
+    Archive,
     Copy,
 }
 
-/// The folders that can hold messages: INBOX first, parents before children. No two share a mailbox.
+/// The folders that can hold messages: INBOX first, parents before children, and remainders last. Only
+/// remainders share a mailbox. It is not that of a source folder, which other users may be allowed to read.
 pub(super) fn map(
     mut listed: Vec<Listed>,
     spaces: &Namespaces,
@@ -61,16 +78,20 @@ pub(super) fn map(
         attributes: Vec::new(),
     };
     listed.insert(0, inbox);
-    let mut taken = BTreeSet::new();
+    let is_shared = |line: &Listed| spaces.is_shared(&line.name, line.separator);
+    let is_view = |line: &Listed| views == Virtual::Archive && is_virtual(line) && !is_shared(line);
+    listed.sort_by_key(is_view);
+    let (mut taken, mut archive) = (BTreeSet::new(), None);
     let folder = |line: Listed| {
-        let destination = if spaces.is_shared(&line.name, line.separator) {
+        let destination = if is_shared(&line) {
             Destination::Ignored("a shared or public folder")
-        } else if views == Virtual::Ignore && is_virtual(&line) {
-            Destination::Ignored(
-                "a virtual folder; mail that is in no other folder needs --virtual-folders",
-            )
+        } else if is_view(&line) {
+            let name = archive.get_or_insert_with(|| unused("Archive", &mut taken));
+            name.clone()
+                .map_or_else(Destination::Invalid, Destination::Remainder)
         } else {
-            unused(&name(&line, spaces), &mut taken)
+            let name = unused(&name(&line, spaces), &mut taken);
+            name.map_or_else(Destination::Invalid, Destination::Mailbox)
         };
         SourceFolder {
             shown: decoded(&line.name),
@@ -80,6 +101,16 @@ pub(super) fn map(
         }
     };
     listed.into_iter().map(folder).collect()
+}
+
+/// The state key of a folder's remainder. No folder's name contains NUL.
+pub(super) fn remainder_key(wire: &str) -> String {
+    format!("{wire}\0")
+}
+
+/// The source folder that a state key belongs to.
+pub(super) fn of_state_key(key: &str) -> &str {
+    key.trim_end_matches('\0')
 }
 
 pub(super) fn decoded(wire: &str) -> String {
@@ -99,13 +130,13 @@ fn name(line: &Listed, spaces: &Namespaces) -> String {
     levels.collect::<Vec<_>>().join("/")
 }
 
-fn unused(name: &str, taken: &mut BTreeSet<MailboxName>) -> Destination {
+fn unused(name: &str, taken: &mut BTreeSet<MailboxName>) -> Result<MailboxName, String> {
     let mut candidate = name.to_owned();
     let mut number = 1;
     loop {
         match candidate.parse::<MailboxName>() {
-            Err(error) => return Destination::Invalid(format!("{error}; rename it on the source")),
-            Ok(name) if taken.insert(name.clone()) => return Destination::Mailbox(name),
+            Err(error) => return Err(format!("{error}; rename it on the source")),
+            Ok(name) if taken.insert(name.clone()) => return Ok(name),
             Ok(_) => number += 1,
         }
         candidate = format!("{name} ({number})");
@@ -158,6 +189,7 @@ mod tests {
         let folders = map(listed.collect(), &spaces, views).into_iter();
         let names = folders.map(|folder| match folder.destination {
             Destination::Mailbox(name) => name.to_string(),
+            Destination::Remainder(name) => format!("remainder to {name}"),
             Destination::Ignored(_) => "ignored".to_owned(),
             Destination::Invalid(_) => "invalid".to_owned(),
         });
@@ -187,13 +219,28 @@ mod tests {
             "ignored",
             "invalid",
         ];
-        assert_eq!(mapped(&lines, Virtual::Ignore), expected);
+        assert_eq!(mapped(&lines, Virtual::Archive), expected);
     }
 
     #[test]
-    fn all_mail_is_copied_only_on_request() {
+    fn all_mail_is_copied_in_full_only_on_request() {
         let lines = [("All Mail", Some(NameAttribute::All))];
-        assert_eq!(mapped(&lines, Virtual::Ignore), ["INBOX", "ignored"]);
+        let expected = ["INBOX", "remainder to Archive"];
+        assert_eq!(mapped(&lines, Virtual::Archive), expected);
         assert_eq!(mapped(&lines, Virtual::Copy), ["INBOX", "All Mail"]);
+    }
+
+    #[test]
+    fn remainders_come_last_and_stay_out_of_a_source_folder() {
+        let important = NameAttribute::Extension("\\Important".into());
+        let lines = [
+            ("All", Some(NameAttribute::All)),
+            ("Archive", None),
+            ("Important", Some(important)),
+            ("Starred", Some(NameAttribute::Flagged)),
+        ];
+        let rest = "remainder to Archive (2)";
+        let expected = ["INBOX", "Archive", rest, rest, rest];
+        assert_eq!(mapped(&lines, Virtual::Archive), expected);
     }
 }

@@ -8,6 +8,7 @@ mod acls;
 mod arguments;
 mod candidates;
 mod check;
+mod claims;
 mod command;
 mod dav;
 mod download;
@@ -26,6 +27,7 @@ mod source;
 mod state;
 mod throttle;
 mod transfer;
+mod views;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
@@ -42,6 +44,7 @@ use postino_types::{EmailAddress, Secret};
 use tokio::runtime::Handle;
 
 use crate::AdminError;
+use crate::archive::sink::Removed;
 use crate::spam::imported::SpamTraining;
 use crate::target::Target;
 use crate::{output, pages};
@@ -74,6 +77,7 @@ struct Migration {
     mode: Mode,
     vanished: Vanished,
     views: Virtual,
+    removed: Removed,
     meter: Meter,
     /// The source's ManageSieve port, if scripts are copied.
     sieve_port: Option<u16>,
@@ -130,8 +134,9 @@ async fn run(arguments: ImapArgs, target: Target) -> Result<(), AdminError> {
         },
         views: match arguments.virtual_folders {
             true => Virtual::Copy,
-            false => Virtual::Ignore,
+            false => Virtual::Archive,
         },
+        removed: Removed::of_flag(arguments.again),
         meter: Meter::new(logins.len()),
     });
     let copies = stream::iter(logins).map(|login| copy(Arc::clone(&migration), login));

@@ -18,6 +18,8 @@ pub(super) struct Plan {
     pub(super) known: Vec<Copied>,
     /// Copied earlier, and no longer on the source under that UID.
     pub(super) vanished: Vec<Copied>,
+    /// Copied earlier, and gone on both sides.
+    pub(super) gone: Vec<Copied>,
     /// Source UIDs without a known copy, ascending.
     pub(super) new: Vec<u32>,
     /// UIDs in the mailbox that are no known copy: new mail, or copies whose state was lost.
@@ -37,10 +39,12 @@ pub(super) fn plan(
         None => copy.uid < uid_next,
     };
     let intact = copied.into_iter().filter(is_intact);
-    let (known, mut vanished): (Vec<_>, Vec<_>) =
+    let (known, left): (Vec<_>, Vec<_>) =
         intact.partition(|copy| source.contains_key(&copy.source_uid));
-    // Gone on both sides. Without a source UID, the message may still turn up under a new one.
-    vanished.retain(|copy| copy.source_uid == 0 || mailbox.contains_key(&copy.uid));
+    // Without a source UID, the message may still turn up under a new one.
+    let (vanished, gone): (Vec<_>, Vec<_>) = left
+        .into_iter()
+        .partition(|copy| copy.source_uid == 0 || mailbox.contains_key(&copy.uid));
     let sources: BTreeSet<u32> = known.iter().map(|copy| copy.source_uid).collect();
     let copies: BTreeSet<u32> = known.iter().chain(&vanished).map(|copy| copy.uid).collect();
     let (source, mailbox) = (source.keys().copied(), mailbox.keys().copied());
@@ -49,6 +53,7 @@ pub(super) fn plan(
         unclaimed: mailbox.filter(|uid| !copies.contains(uid)).collect(),
         known,
         vanished,
+        gone,
     }
 }
 
@@ -102,6 +107,7 @@ mod tests {
         let expected = Plan {
             known: vec![copy(1, 1), copy(2, 2)],
             vanished: vec![copy(3, 3)],
+            gone: vec![copy(4, 4)],
             new: vec![5, 6, 7],
             unclaimed: vec![5, 7],
         };

@@ -11,6 +11,8 @@ use crate::spam::imported::SpamTraining;
 
 /// How many skipped messages and notes are listed per folder. All skipped messages are counted.
 const LISTED: usize = 100;
+const REMOVED: &str = "messages that were imported earlier, and deleted or moved since";
+const AGAIN: &str = "--again copies them again";
 const RESUME: &str =
     "repeat the command later, or raise --max-pause; the copy resumes in UID order";
 
@@ -26,6 +28,8 @@ pub(super) struct FolderReport {
     pub(super) octets: u64,
     /// Messages that did not have to be copied.
     pub(super) known: u64,
+    /// Those of them that an earlier import has stored, and that this run found deleted or moved in Postino.
+    pub(super) removed: u64,
     pub(super) flags_changed: u64,
     pub(super) expunged: u64,
     /// Copies that wait for the other folders before they are expunged.
@@ -37,6 +41,9 @@ pub(super) struct FolderReport {
     pub(super) uids_kept: Option<bool>,
     #[serde(skip_serializing_if = "Grants::is_empty")]
     pub(super) shares: Grants,
+    /// What was left out of messages that were copied.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    left_out: Vec<String>,
     notes: Vec<String>,
     pub(super) error: Option<String>,
 }
@@ -65,13 +72,26 @@ impl FolderReport {
 
     /// Records something that the operator should know, but that is no failure.
     pub(super) fn note(&mut self, note: &str) {
-        if self.notes.len() < LISTED && !self.notes.iter().any(|known| known == note) {
-            self.notes.push(note.to_owned());
-        }
+        list_once(&mut self.notes, note);
     }
 
-    pub(super) fn is_complete(&self) -> bool {
+    /// Records that a message was copied without a part, such as a keyword.
+    pub(super) fn omit(&mut self, what: &str) {
+        list_once(&mut self.left_out, what);
+    }
+
+    pub(super) fn has_all_messages(&self) -> bool {
         self.skipped == 0 && self.error.is_none()
+    }
+
+    fn is_complete(&self) -> bool {
+        self.has_all_messages() && self.left_out.is_empty()
+    }
+}
+
+fn list_once(list: &mut Vec<String>, text: &str) {
+    if list.len() < LISTED && !list.iter().any(|known| known == text) {
+        list.push(text.to_owned());
     }
 }
 
@@ -188,6 +208,13 @@ fn details(report: &Report) {
             }
             for note in &folder.notes {
                 lines.push(format!("note: {place}: {note}"));
+            }
+            if folder.removed > 0 {
+                let count = folder.removed;
+                lines.push(format!("note: {place}: {REMOVED}: {count}; {AGAIN}"));
+            }
+            for what in &folder.left_out {
+                lines.push(format!("left out: {place}: {what}"));
             }
             for Skipped { message, reason } in &folder.skipped_messages {
                 lines.push(format!("skipped: {place}, {message}: {reason}"));

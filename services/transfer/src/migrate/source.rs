@@ -11,6 +11,7 @@ use super::fetched::{Fetched, Items, uid_set};
 use super::logins::Login;
 use super::meter::Meter;
 use super::namespace::{Namespaces, escape, unescape};
+use super::plan::Listing;
 use super::server::{Server, Session, SourceError, ask, closed};
 use super::throttle::{self, is_throttled};
 
@@ -34,7 +35,8 @@ pub(super) struct Selected {
     pub(super) uid_validity: u32,
     /// 0 if the server did not say.
     pub(super) uid_next: u32,
-    exists: u32,
+    /// The number of messages.
+    pub(super) exists: u32,
 }
 
 /// By UID: the data, or why the server did not send it. Expunged messages are absent.
@@ -149,8 +151,21 @@ impl<'a> Source<'a> {
         Ok(lines.await?.concat())
     }
 
+    /// Selects a folder and lists its messages. Tries again if some are missing, as after an expunge.
+    pub(super) async fn select(&mut self, name: &str) -> Result<(Selected, Listing), SourceError> {
+        let mut tries = TRIES;
+        loop {
+            let selected = self.examine(name).await?;
+            let listing = self.flags(selected).await?;
+            tries -= 1;
+            if listing.len() >= selected.exists as usize || tries == 0 {
+                return Ok((selected, listing));
+            }
+        }
+    }
+
     /// Selects a folder read-only, so that no flag changes on the source.
-    pub(super) async fn examine(&mut self, name: &str) -> Result<Selected, SourceError> {
+    async fn examine(&mut self, name: &str) -> Result<Selected, SourceError> {
         (self.selected, self.readable) = (None, None);
         let facts = self.run(&examine(name)?, TRIES, fact).await?;
         let selected = selected(&facts);
@@ -159,10 +174,7 @@ impl<'a> Source<'a> {
     }
 
     /// The flags of every message of the selected folder, by UID.
-    pub(super) async fn flags(
-        &mut self,
-        folder: Selected,
-    ) -> Result<BTreeMap<u32, Vec<String>>, SourceError> {
+    async fn flags(&mut self, folder: Selected) -> Result<Listing, SourceError> {
         // Some servers refuse `1:*` in an empty folder.
         if folder.exists == 0 {
             return Ok(BTreeMap::new());
@@ -223,8 +235,13 @@ impl<'a> Source<'a> {
                 Err(error) => return Err(error),
             };
             for uid in part {
-                if !answers.contains_key(uid) && self.exists(*uid).await? {
-                    answers.insert(*uid, Err(why.clone()));
+                if matches!(answers.get(uid), Some(Ok(fetched)) if !fetched.is_empty()) {
+                    continue;
+                }
+                if self.exists(*uid).await? {
+                    answers.entry(*uid).or_insert_with(|| Err(why.clone()));
+                } else {
+                    answers.remove(uid);
                 }
             }
         }

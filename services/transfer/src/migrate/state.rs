@@ -12,19 +12,23 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::logins::Login;
+use super::views::Fingerprints;
+use crate::archive::sink::stem;
 use crate::share::copy::Acls;
 
 /// The file with the copied ACLs. Without an extension, it is no folder's file.
 const ACLS: &str = "acls";
-
-/// How many bytes at the start of a message identify it, together with its size.
-pub(super) const DIGESTED: usize = 4096;
+/// The file with the fingerprints of an account that has virtual folders.
+const FINGERPRINTS: &str = "fingerprints";
 
 /// A source folder and its copy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FolderState {
-    /// The name on the source, in modified UTF-7.
+    /// The name on the source, in modified UTF-7; see `SourceFolder::state_key`.
     pub(super) folder: String,
+    /// The mailbox name that the folder maps to, whatever the user has renamed since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) mapped: Option<String>,
     pub(super) source_uid_validity: u32,
     /// Whether the source had it subscribed at the last run.
     pub(super) subscribed: bool,
@@ -43,16 +47,19 @@ pub(super) struct Copied {
     pub(super) source_size: u64,
     /// The flags on the source at the last run.
     pub(super) flags: Vec<String>,
+    /// 0 if an earlier import has stored the message, and the user had removed that copy.
     pub(super) uid: u32,
     pub(super) size: u64,
     pub(super) digest: u64,
+    /// Whether the account remembered the import at the last run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_remembered: bool,
 }
 
-/// Hashes the first [`DIGESTED`] bytes of a message.
-pub(super) fn digest(message: &[u8]) -> u64 {
-    let hash = blake3::hash(&message[..message.len().min(DIGESTED)]);
-    let [a, b, c, d, e, f, g, h, ..] = *hash.as_bytes();
-    u64::from_le_bytes([a, b, c, d, e, f, g, h])
+impl Copied {
+    pub(super) fn stem(&self) -> u64 {
+        stem(self.size, self.digest)
+    }
 }
 
 /// The state files of one account.
@@ -72,7 +79,7 @@ impl StateFiles {
     }
 
     /// The names of the folders that have a file, apart from `listed`.
-    pub(super) fn others(&self, listed: &[&str]) -> io::Result<Vec<String>> {
+    pub(super) fn others(&self, listed: &[String]) -> io::Result<Vec<String>> {
         let entries = match fs::read_dir(&self.0) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             entries => entries?,
@@ -94,22 +101,24 @@ impl StateFiles {
     }
 
     pub(super) fn load_acls(&self) -> io::Result<Acls> {
-        match read(&self.0.join(ACLS)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Acls::new()),
-            acls => acls,
-        }
+        read_or_default(&self.0.join(ACLS))
     }
 
     pub(super) fn save_acls(&self, acls: &Acls) -> io::Result<()> {
         self.write(&self.0.join(ACLS), acls)
     }
 
+    pub(super) fn load_fingerprints(&self) -> io::Result<Fingerprints> {
+        read_or_default(&self.0.join(FINGERPRINTS))
+    }
+
+    pub(super) fn save_fingerprints(&self, fingerprints: &Fingerprints) -> io::Result<()> {
+        self.write(&self.0.join(FINGERPRINTS), fingerprints)
+    }
+
     /// The default if there is no file for the key.
     pub(super) fn load_value<T: DeserializeOwned + Default>(&self, key: &str) -> io::Result<T> {
-        match read(&self.path(key)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
-            value => value,
-        }
+        read_or_default(&self.path(key))
     }
 
     pub(super) fn save_value(&self, key: &str, value: &impl Serialize) -> io::Result<()> {
@@ -143,6 +152,13 @@ pub(super) fn create(directory: &Path) -> io::Result<()> {
     builder.recursive(true).mode(0o700).create(directory)
 }
 
+fn read_or_default<T: DeserializeOwned + Default>(path: &Path) -> io::Result<T> {
+    match read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
+        value => value,
+    }
+}
+
 fn read<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
     serde_json::from_reader(BufReader::new(File::open(path)?)).map_err(|error| {
         io::Error::other(format!(
@@ -169,8 +185,7 @@ mod tests {
         assert_eq!(files.load("../a").unwrap(), None);
         files.save(&state).unwrap();
         assert_eq!(fs::read_to_string(files.path("../a")).unwrap(), text);
-        assert_eq!(files.others(&["INBOX"]).unwrap(), ["../a"]);
-        assert!(files.others(&["../a"]).unwrap().is_empty());
-        assert_eq!(digest(b""), 0xa6a1_f9f5_b949_13af);
+        assert_eq!(files.others(&["INBOX".into()]).unwrap(), ["../a"]);
+        assert!(files.others(&["../a".into()]).unwrap().is_empty());
     }
 }

@@ -8,24 +8,20 @@ use postino_types::Flag;
 use super::account::Failure;
 use super::candidates::Candidates;
 use super::download::{Content, Wanted, download, next_batch};
-use super::fetched::Items;
+use super::fetched::{Items, ROUND};
 use super::meter::Meter;
 use super::plan::{Listing, flag_set};
 use super::report::FolderReport;
 use super::source::Source;
-use super::state::{Copied, DIGESTED, digest};
-use crate::archive::sink::{Folder, Message, Sink};
-
-/// Messages per round. Keeps command lines below 8 KiB (RFC 7162 section 4).
-const ROUND: usize = 500;
+use super::state::Copied;
+use crate::archive::sink::{DIGESTED, Folder, Identity, Keys, Message, Sink, digest};
 
 pub(super) struct Transfer<'a> {
     pub(super) sink: &'a Sink,
     pub(super) meter: &'a Meter,
     pub(super) listing: &'a Listing,
-    /// The mailbox's HIGHESTMODSEQ before the transfer. As part of the upload ids, it keeps the store
-    /// from dropping a message as a duplicate of a copy that was expunged.
-    pub(super) mod_seq: u64,
+    /// Has counted the `known` messages.
+    pub(super) keys: Keys,
     pub(super) source_uid_validity: u32,
     /// Whether the mailbox has that UIDVALIDITY too.
     pub(super) shares_uids: bool,
@@ -103,7 +99,7 @@ impl Transfer<'_> {
                 Ok(fetched) => {
                     let (arrived_ms, date_offset) = fetched.date.unwrap_or_else(|| {
                         self.report
-                            .note("an invalid INTERNALDATE was replaced by the current time");
+                            .omit("an invalid INTERNALDATE was replaced by the current time");
                         (jiff::Timestamp::now().as_millisecond(), 0)
                     });
                     wanted.push(Wanted {
@@ -180,6 +176,7 @@ impl Transfer<'_> {
 
     fn adopt(&mut self, message: &Wanted, copy: Copied) {
         self.report.known += 1;
+        self.keys.count(copy.stem());
         self.known.push(Copied {
             source_uid: message.uid,
             source_size: message.size,
@@ -193,7 +190,11 @@ impl Transfer<'_> {
         message: &Wanted,
         content: Content,
     ) -> Result<(), Failure> {
-        let Content { file, size, digest } = content;
+        let Content {
+            mut file,
+            size,
+            digest,
+        } = content;
         // The source only estimated the size, so the comparison could not be made before.
         if size != message.size
             && let Some(copy) = self.candidates.claim(self.sink, size, digest).await?
@@ -203,10 +204,25 @@ impl Transfer<'_> {
         }
         let (uid, validity) = (message.uid, self.source_uid_validity);
         let flags = self.listing.get(&uid).cloned().unwrap_or_default();
+        let copy = Copied {
+            source_uid: uid,
+            source_size: message.size,
+            flags: flags.clone(),
+            size,
+            digest,
+            ..Copied::default()
+        };
+        let key = self.keys.next_key(&mut file, &label(uid))?;
+        if folder.memory().skips(key) {
+            self.report.known += 1;
+            self.report.removed += 1;
+            self.known.push(copy);
+            return Ok(());
+        }
         for flag in flags.iter().filter(|flag| !flag.starts_with('\\')) {
             if flag.parse::<Flag>().is_err() {
                 self.report
-                    .note(&format!("the invalid keyword {flag:.120} was dropped"));
+                    .omit(&format!("the invalid keyword {flag:.120} was dropped"));
             }
         }
         let stored = Message {
@@ -219,16 +235,8 @@ impl Transfer<'_> {
             uid: (uid >= folder.source_uids_below()).then_some(uid),
             // IMAP does not show UIDLs. This is Dovecot's default, `%08Xu%08Xv`.
             pop3_uidl: Some(format!("{uid:08x}{validity:08x}")),
-            source: format!("imap {} {validity} {uid} {size} {digest}", self.mod_seq).into_bytes(),
+            identity: Identity::Imported(key),
             label: label(uid),
-        };
-        let copy = Copied {
-            source_uid: uid,
-            source_size: message.size,
-            flags,
-            uid: 0,
-            size,
-            digest,
         };
         self.pending.insert(label(uid), copy);
         folder.add(stored).await?;

@@ -20,7 +20,7 @@ use super::repair::{Repair, Repairs};
 use super::summary::Summary;
 use super::{RestoreCommand, groups, kept, recreate, renamed};
 use crate::AdminError;
-use crate::archive::sink::{Folder, Message, Sink, check_mailbox_limit};
+use crate::archive::sink::{Folder, Identity, Message, Sink, check_mailbox_limit};
 use crate::collections::kind::Kind;
 use crate::collections::owner::Owner;
 use crate::progress::{Progress, Unit};
@@ -522,7 +522,7 @@ pub(super) fn message(
         date_offset: row.internal_date_offset,
         uid: None,
         pop3_uidl: Some(row.pop3_uidl.clone()),
-        source: format!("{source} {label}").into_bytes(),
+        identity: Identity::Restored(format!("{source} {label}")),
         label,
     })
 }

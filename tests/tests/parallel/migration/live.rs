@@ -174,19 +174,21 @@ async fn accounts_are_copied_and_repeated_runs_pick_up_changes() -> Result<()> {
     old.append("INBOX.Everything", &message("view", 1)).await?;
     old.ok("SELECT INBOX").await?;
     old.ok("EXPUNGE").await?;
+    old.ok("UID COPY 2 INBOX.Everything").await?;
     site.old(BOB)
         .await?
         .append("INBOX", &message("bob", 1))
         .await?;
     let mut new = Imap::login(site.postino.imap(), ALICE, PASSWORD).await?;
 
-    assert_eq!(site.migrate("--dry-run", 0).await?["copied"], 8);
+    assert_eq!(site.migrate("--dry-run", 0).await?["copied"], 9);
     assert_eq!(new.count("INBOX").await?, 0);
     assert!(!Path::new(&site.file("state")).exists());
 
     let report = site.migrate("", 0).await?;
-    assert_eq!(report["copied"], 8);
-    assert_eq!(folder(&report, "INBOX.Everything")["mailbox"], Value::Null);
+    assert_eq!(report["copied"], 9);
+    assert_eq!(folder(&report, "INBOX.Everything")["mailbox"], "Archive");
+    assert_eq!(subjects(&mut new, "Archive").await?, ["view"]);
     for (from, to) in [("INBOX", "INBOX"), NESTED] {
         assert_eq!(
             uid_state(&mut new, to).await?,
@@ -213,7 +215,7 @@ async fn accounts_are_copied_and_repeated_runs_pick_up_changes() -> Result<()> {
         uidls(site.dovecot.pop3, ALICE, OLD).await?
     );
 
-    // Both sides change, and both assign UID 6. A copied message is not read again.
+    // Both sides change, and both receive a message. A copied message is not read again.
     let maildir = site.dovecot.maildir(ALICE);
     chmod(&maildir, "large", 0)?;
     smtp::send(
@@ -263,10 +265,27 @@ async fn accounts_are_copied_and_repeated_runs_pick_up_changes() -> Result<()> {
         ["two", "large", "direct", "late"]
     );
 
-    // Without the state nothing is duplicated or deleted. Only the moved message comes back.
+    // A message gets a label at the source, and loses it again.
+    old.ok("SELECT INBOX.Everything").await?;
+    old.ok("COPY 1 INBOX.Old").await?;
+    for expected in [[0, 1], [1, 0]] {
+        assert_eq!(site.migrate("--expunge", 0).await?["copied"], 1);
+        assert_eq!(
+            [new.count("Archive").await?, new.count("Old").await?],
+            expected
+        );
+        old.ok("SELECT INBOX.Old").await?;
+        old.command("STORE 1:* FLAGS (\\Deleted)").await?;
+        old.ok("CLOSE").await?;
+    }
+
+    // Without the state nothing is duplicated or deleted. The moved message comes back only on request.
     fs::remove_dir_all(site.file("state"))?;
     let report = site.migrate("--expunge", 0).await?;
-    assert_eq!(folder(&report, "INBOX")["known"], 3);
+    assert_eq!(folder(&report, "INBOX")["known"], 4);
+    assert_eq!(folder(&report, "INBOX")["removed"], 1);
+    assert_eq!(report["copied"], 0);
+    assert_eq!(site.migrate("--again", 0).await?["copied"], 1);
     assert_eq!(new.count(NESTED.1).await?, 3);
     let kept = subjects(&mut new, "INBOX").await?;
     assert_eq!(kept, ["two", "large", "direct", "late", "four"]);

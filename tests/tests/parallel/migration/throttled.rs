@@ -1,5 +1,5 @@
 //! `postino migrate imap` from a source that throttles: Dovecot, behind a proxy that answers some commands
-//! as Gmail and Microsoft 365 do.
+//! as Gmail and Microsoft 365 do, and can overstate sizes as Exchange does.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -22,6 +22,7 @@ struct Script {
     /// For each of the next requests for content: the proxy's answer, or `None` for Dovecot's.
     answers: VecDeque<Option<&'static str>>,
     connections: usize,
+    overstates_sizes: bool,
 }
 
 async fn relay(client: TcpStream, server: SocketAddr, script: &Mutex<Script>) -> Result<()> {
@@ -33,7 +34,16 @@ async fn relay(client: TcpStream, server: SocketAddr, script: &Mutex<Script>) ->
         tokio::select! {
             read = server.read(&mut block) => match read? {
                 0 => return Ok(()),
-                length => client.write_all(&block[..length]).await?,
+                length => {
+                    let overstates = script.lock().expect("no holder panics").overstates_sizes;
+                    match str::from_utf8(&block[..length]) {
+                        Ok(text) if overstates => {
+                            let text = text.replace("RFC822.SIZE ", "RFC822.SIZE 3");
+                            client.write_all(text.as_bytes()).await?;
+                        }
+                        _ => client.write_all(&block[..length]).await?,
+                    }
+                }
             },
             line = commands.next_line() => {
                 let Some(line) = line? else { return Ok(()) };
@@ -103,7 +113,7 @@ async fn a_throttled_account_pauses_and_keeps_its_uids() -> Result<()> {
     ] {
         *script.lock().unwrap() = Script {
             answers: [None].into_iter().chain([Some(answer); 50]).collect(),
-            connections: 0,
+            ..Script::default()
         };
         let output = postino.command(&command).await?;
         let report: Value = serde_json::from_slice(&output.stdout)?;
@@ -119,6 +129,7 @@ async fn a_throttled_account_pauses_and_keeps_its_uids() -> Result<()> {
         assert_eq!(script.lock().unwrap().connections, 2, "{answer}");
     }
 
+    script.lock().unwrap().overstates_sizes = true;
     script.lock().unwrap().answers = [
         Some("TAG BAD Request is throttled. Suggested Backoff Time: 20 milliseconds"),
         None,

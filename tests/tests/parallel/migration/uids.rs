@@ -16,6 +16,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 const VALIDITY: u64 = 1_500_000_000;
+/// The UIDs that a mailbox leaves to its source.
+const GAP: u64 = 1 << 20;
 
 /// UIDVALIDITY, UIDNEXT and the number of messages.
 pub(crate) async fn uid_state(client: &mut Imap, folder: &str) -> Result<[u64; 3]> {
@@ -91,7 +93,7 @@ async fn inbox(postino: &Postino, user: &str) -> Result<[u64; 3]> {
 }
 
 #[tokio::test]
-async fn uids_are_kept_until_both_sides_use_the_same_one() -> Result<()> {
+async fn uids_are_kept_and_deleted_mail_stays_deleted() -> Result<()> {
     let builder = Postino::builder().set("store.inline_limit", "64KiB");
     let postino = builder.start().await?;
     postino.until_risen().await?;
@@ -130,17 +132,38 @@ async fn uids_are_kept_until_both_sides_use_the_same_one() -> Result<()> {
     assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 1001, 500]);
     assert_eq!(pop3().await?, listing);
 
-    // Both servers receive a message. Nothing is lost, and clients are told to forget their UIDs.
+    // Both servers receive a message. No UID names two messages.
     let mut client = Imap::login(postino.imap(), BOB, PASSWORD).await?;
     client.append("INBOX", b"Subject: new\r\n\r\n").await?;
     write(maildir.path(), 501..=501)?;
     let report = postino.command(&import).await?;
     let said = report.stderr.clone() + &report.success()?;
-    assert!(said.contains("other mail has taken UIDs"), "{said}");
-    let [validity, _, messages] = inbox(&postino, BOB).await?;
-    assert_ne!(validity, VALIDITY);
-    assert_eq!(messages, 502);
+    assert!(said.contains("has received other mail"), "{said}");
+    assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 1003 + GAP, 502]);
+    assert_uids(&postino, "UID 1000:*", "1000 1049577 1049578").await?;
     assert_eq!(pop3().await?[..500], listing);
+
+    // The account has moved with its record of imports, which depends on neither paths nor file times.
+    client.ok("SELECT INBOX").await?;
+    client.ok("UID MOVE 2 Trash").await?;
+    client.ok("UID STORE 6 +FLAGS (\\Deleted)").await?;
+    client.ok("EXPUNGE").await?;
+    let copy = tempfile::tempdir()?;
+    let [from, to] = [&maildir, &copy].map(|it| it.path().display().to_string());
+    run("cp", &["-r", &format!("{from}/cur"), &to])
+        .await?
+        .success()?;
+    for (option, expected) in [
+        (None, [0, 501, 2]),
+        (Some("--again"), [2, 499, 0]),
+        (Some("--again"), [0, 501, 0]),
+    ] {
+        let mut arguments = vec!["import", BOB, &to, "--json"];
+        arguments.extend(option);
+        let summary: Value = serde_json::from_str(&postino.done(&arguments).await?)?;
+        let counts = ["messages", "known", "removed"].map(|key| &summary[key]);
+        assert_eq!(json!(counts), json!(expected), "{summary}");
+    }
     Ok(())
 }
 
@@ -243,10 +266,10 @@ async fn a_message_that_was_left_behind_takes_no_uid_of_newer_mail() -> Result<(
     for stored in [3, 0] {
         let row = import_row(&postino, maildir).await?;
         assert_eq!(row, json!([0, stored, 0, "new"]));
-        assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14, 6]);
+        assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14 + GAP, 6]);
     }
-    assert_uids(&postino, "ALL", "2 6 8 10 12 13").await?;
-    assert_uids(&postino, "LARGER 90000 SMALLER 110000", "13").await?;
+    assert_uids(&postino, "ALL", "2 6 8 10 12 1048589").await?;
+    assert_uids(&postino, "LARGER 90000 SMALLER 110000", "1048589").await?;
 
     // A copy in a home, with other file times. One message has another UID here.
     let home = tempfile::tempdir()?;
@@ -284,6 +307,6 @@ async fn a_message_that_was_left_behind_takes_no_uid_of_newer_mail() -> Result<(
         .command(&["import", BOB, &packed, "--dry-run"])
         .await?;
     assert!(output.stderr.contains("postino sieve import"), "{output:?}");
-    assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14, 6]);
+    assert_eq!(inbox(&postino, BOB).await?, [VALIDITY, 14 + GAP, 6]);
     Ok(())
 }

@@ -20,7 +20,7 @@ use super::compression::{Budget, Opened};
 use super::content::{self, Content};
 use super::run::Run;
 use super::walk::{Kind, MAX_SUBSCRIPTIONS, Skip, Source};
-use super::{mbox, modified_ms, names, single};
+use super::{mbox, names, single};
 use crate::maildir::PARTS;
 use crate::{temporary, uidlist};
 use members::{Body, Member};
@@ -85,10 +85,6 @@ impl Unpacked {
     /// The size of the archive.
     pub(super) fn size(&self) -> u64 {
         self.metadata.len()
-    }
-
-    pub(super) fn modified_ms(&self) -> i64 {
-        modified_ms(&self.metadata)
     }
 
     pub(super) fn skipped(&self) -> &[Skip] {

@@ -125,14 +125,14 @@ pub(super) fn read(run: &mut Run<'_>, source: &Source) -> io::Result<()> {
 
 fn keywords(run: &mut Run<'_>, folder: &Path) -> io::Result<Keywords> {
     if folder.join("courierimapkeywords/:list").exists() {
-        run.warn(folder, COURIER.to_owned())?;
+        run.omit(folder, COURIER)?;
     }
     let file = folder.join("dovecot-keywords");
     if !file.is_file() || !is_inside(run.plan.root(), &file) {
         return Ok(Keywords::default());
     }
     for name in Keywords::invalid(folder) {
-        run.warn(folder, invalid_keyword(&name))?;
+        run.omit(folder, &invalid_keyword(&name))?;
     }
     Keywords::read(folder)
 }
@@ -201,10 +201,6 @@ fn message(run: &Run<'_>, source: &Source, path: &Path, flags: FlagSet) -> io::R
         true => io::copy(&mut opened.buffered(), &mut temporary::Writer(&mut content))?,
         false => single::copy_as_crlf(opened.buffered(), &mut content)?,
     };
-    // Without the flags and without new or cur, which change when the owner reads the message.
-    let unique = source
-        .path
-        .join(OsStr::from_bytes(base_name(name.as_bytes())));
     Ok(Message {
         mailbox: source.mailbox.clone(),
         content,
@@ -212,7 +208,6 @@ fn message(run: &Run<'_>, source: &Source, path: &Path, flags: FlagSet) -> io::R
         attributes: Attributes { flags, arrived_ms },
         uid: None,
         pop3_uidl: None,
-        source: run.plan.source(&unique, 0, arrived_ms),
         label: run.plan.shown(path),
     })
 }

@@ -55,7 +55,7 @@ pub(super) fn read(
             continue;
         }
         for warning in metadata.warnings {
-            run.warn(path, warning)?;
+            run.omit(path, &warning)?;
         }
         let mut content = content
             .into_inner()
@@ -75,7 +75,6 @@ pub(super) fn read(
             },
             uid: metadata.uid,
             pop3_uidl: uids.and_then(|(uid, base)| uidl(run, uid, base)),
-            source: run.plan.source(path, number, modified_ms),
             label: format!("{shown}, message {number}"),
         };
         match metadata.labels {
@@ -153,7 +152,6 @@ fn place(
             attributes: message.attributes.clone(),
             uid: None,
             pop3_uidl: None,
-            source: message.source.clone(),
             label: message.label.clone(),
         })?;
     }

@@ -25,7 +25,6 @@ mod walk;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
-use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicU64;
@@ -60,8 +59,6 @@ pub struct Message {
     pub uid: Option<u32>,
     /// Its POP3 UIDL at the source.
     pub pop3_uidl: Option<String>,
-    /// Equal in every run for the same message of the same file, and different for any other.
-    pub source: Vec<u8>,
     /// Names the message for the operator.
     pub label: String,
 }
@@ -210,19 +207,6 @@ impl Plan {
             Ok(rest) if !rest.as_os_str().is_empty() => self.given.join(rest).display().to_string(),
             _ => self.given.display().to_string(),
         }
-    }
-
-    /// [`Message::source`] for message `number` of a file.
-    fn source(&self, path: &Path, number: u64, modified_ms: i64) -> Vec<u8> {
-        let (path, archive_ms) = match (&self.unpacked, path.strip_prefix(self.root())) {
-            (Some(unpacked), Ok(rest)) => (self.canonical.join(rest), Some(unpacked.modified_ms())),
-            _ => (path.to_owned(), None),
-        };
-        // Members of different archives can have the same name and time.
-        let modified_ms = archive_ms.unwrap_or(modified_ms);
-        let mut source = path.into_os_string().into_vec();
-        source.extend_from_slice(format!("\0{number}\0{modified_ms}").as_bytes());
-        source
     }
 }
 

@@ -107,6 +107,11 @@ impl<'a> Run<'a> {
         }))
     }
 
+    /// Reports a part that is missing from imported mail.
+    pub(super) fn omit(&mut self, path: &Path, what: &str) -> io::Result<()> {
+        self.skip(path, &format!("imported in part: {what}"), true)
+    }
+
     pub(super) fn warn(&mut self, path: &Path, text: String) -> io::Result<()> {
         let path = self.plan.shown(path);
         (self.emit)(Event::Warning { path, text })

@@ -81,7 +81,7 @@ pub(super) fn read(
         Err(error) => return run.failed(path, &error),
     };
     for warning in metadata.warnings {
-        run.warn(path, warning)?;
+        run.omit(path, &warning)?;
     }
     metadata.flags.extend(flags);
     run.message(Message {
@@ -94,7 +94,6 @@ pub(super) fn read(
         },
         uid: None,
         pop3_uidl: None,
-        source: run.plan.source(path, 0, modified_ms),
         label: run.plan.shown(path),
     })
 }

@@ -418,6 +418,21 @@ fn only_the_first_message_can_be_a_placeholder() {
 }
 
 #[test]
+fn dropped_keywords_count_as_left_behind() {
+    let directory = tree(&[
+        ("cur/1.a.h:2,a", eml("a")),
+        ("dovecot-keywords", b"0 a(b\n".into()),
+        ("courierimapkeywords/:list", Vec::new()),
+    ]);
+    let seen = read(directory.path());
+    assert_eq!(seen.messages, ["INBOX a"]);
+    assert_lines(
+        &seen.left_behind,
+        &["Courier's keywords", "not valid in IMAP"],
+    );
+}
+
+#[test]
 fn a_uid_list_outside_the_directory_is_not_read() {
     let list = b"3 V255 N9\n7 :1.a.h\n".to_vec();
     let directory = tree(&[("list", list), ("mail/cur/1.a.h", eml("a"))]);

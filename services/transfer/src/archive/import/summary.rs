@@ -40,6 +40,8 @@ struct Row {
     octets: u64,
     /// Messages that an earlier run stored.
     known: u64,
+    /// Those of them that the user has deleted or moved since.
+    removed: u64,
     /// Messages that the store rejected.
     refused: u64,
     /// `kept`, `new`, `unfinished`, or in a dry run `found`.
@@ -73,6 +75,7 @@ struct Totals<'a> {
     messages: u64,
     octets: u64,
     known: u64,
+    removed: u64,
     dry_run: bool,
     left_behind: u64,
     folders: Vec<&'a Row>,
@@ -121,6 +124,7 @@ impl Summary {
         row.messages += report.stored;
         row.octets += report.octets;
         row.known += report.known;
+        row.removed += report.removed;
         row.refused += report.refused.len() as u64;
         match report.uids {
             Uids::Kept => row.uids = "kept",
@@ -243,6 +247,7 @@ impl Summary {
             messages: sum(|row| row.messages),
             octets: sum(|row| row.octets),
             known: sum(|row| row.known),
+            removed: sum(|row| row.removed),
             dry_run: self.dry_run,
             left_behind: self.count_left_behind(),
             folders,
@@ -310,9 +315,12 @@ impl Totals<'_> {
         } else {
             "mailboxes"
         };
-        let known = match self.known {
-            0 => String::new(),
-            known => format!("; {known} imported earlier"),
+        let known = match (self.known, self.removed) {
+            (0, _) => String::new(),
+            (known, 0) => format!("; {known} imported earlier"),
+            (known, removed) => format!(
+                "; {known} imported earlier, of which {removed} deleted or moved since (--again imports those)"
+            ),
         };
         let scripts = match self.scripts {
             [] => String::new(),

@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tonic::Request;
 
-use super::{Outcome, Rejection, Sink, failed};
+use super::{Key, Outcome, Rejection, Sink, failed};
 use crate::AdminError;
 
 /// Larger messages are streamed.
@@ -26,13 +26,16 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The wait between attempts.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// The label and the key of a message.
+type Label = (String, Option<Key>);
+
 /// The batches for one mailbox.
 pub(super) struct Batches {
     client: ImportsClient<Channel>,
     account: Account,
     mailbox: String,
     messages: Vec<BatchMessage>,
-    labels: Vec<String>,
+    labels: Vec<Label>,
     octets: usize,
     in_flight: Option<JoinHandle<Result<Vec<Outcome>, CallError>>>,
 }
@@ -55,6 +58,7 @@ impl Batches {
         &mut self,
         message: BatchMessage,
         label: String,
+        key: Option<Key>,
     ) -> Result<Vec<Outcome>, AdminError> {
         let octets = message.encoded_len();
         let mut outcomes = Vec::new();
@@ -63,7 +67,7 @@ impl Batches {
         }
         self.octets += octets;
         self.messages.push(message);
-        self.labels.push(label);
+        self.labels.push((label, key));
         Ok(outcomes)
     }
 
@@ -101,7 +105,7 @@ impl Batches {
 async fn send(
     mut client: ImportsClient<Channel>,
     batch: AppendBatchRequest,
-    labels: Vec<String>,
+    labels: Vec<Label>,
 ) -> Result<Vec<Outcome>, CallError> {
     let deadline = Instant::now() + TIMEOUT;
     let results = loop {
@@ -119,14 +123,16 @@ async fn send(
         let why = "the store did not answer for every message";
         return Err(CallError::Unknown(why.to_owned()));
     }
-    let outcome = |((message, label), result): ((BatchMessage, String), BatchResult)| Outcome {
-        label,
-        size: message.content.len() as u64,
-        uid: match result.uid {
-            0 => Err(Rejection::of_batch(result.rejection)),
-            uid => Ok(uid),
-        },
-    };
+    let outcome =
+        |((message, (label, key)), result): ((BatchMessage, Label), BatchResult)| Outcome {
+            label,
+            key,
+            size: message.content.len() as u64,
+            uid: match result.uid {
+                0 => Err(Rejection::of_batch(result.rejection)),
+                uid => Ok(uid),
+            },
+        };
     let sent = batch.messages.into_iter().zip(labels);
     Ok(sent.zip(results).map(outcome).collect())
 }

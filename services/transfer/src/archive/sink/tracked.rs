@@ -91,7 +91,8 @@ impl Sink {
 impl Folder<'_> {
     /// Waits until the messages added so far are committed. The import stays open.
     pub(crate) async fn commit(&mut self) -> Result<(), AdminError> {
-        self.flush().await
+        self.flush().await?;
+        self.save_keys().await
     }
 
     /// The outcomes since the last call.

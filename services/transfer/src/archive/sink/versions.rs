@@ -62,14 +62,17 @@ impl Folder<'_> {
             .and_then(|_| content.seek(io::SeekFrom::End(0)));
         let size = size.map_err(|error| unreadable(&message.label, &error))?;
         if self.is_known(&mut message, size).await? {
-            self.report.known += 1;
+            self.count_known(&message);
             return Ok(None);
         }
         let Some(old) = self
             .take_version(message.attributes.arrived_ms, &start)
             .await?
         else {
-            return self.send(message, size).await.map(|()| None);
+            if !self.was_imported(&mut message, size).await? {
+                self.send(message, size).await?;
+            }
+            return Ok(None);
         };
         let is_incomplete = start.starts_with(INCOMPLETE);
         let is_repaired =
@@ -77,10 +80,13 @@ impl Folder<'_> {
         // Each may have an attachment that the other lacks.
         let may_add = size > old.size || (is_incomplete && old.is_incomplete);
         if !is_repaired && may_add && size.abs_diff(old.size) > SLACK {
+            if self.was_imported(&mut message, size).await? {
+                return Ok(None);
+            }
             return self.send(message, size).await.map(|()| Some(BESIDE));
         }
         if !is_repaired {
-            self.report.known += 1;
+            self.count_known(&message);
             return Ok(Some(KEPT));
         }
         if let Some(flags) = self.sink.account.flags(self.mailbox, old.uid).await? {

@@ -1,6 +1,5 @@
 //! Converts items, and reports whatever the conversion leaves out.
 
-use std::collections::HashMap;
 use std::io::{self, Write};
 
 use postino_archive::read::{Event, Message, Skipped, buffer};
@@ -33,8 +32,6 @@ pub(super) struct Origin {
 pub(super) struct Output<'a> {
     emit: &'a Emit<'a>,
     open: Option<MailboxName>,
-    /// How many messages with each digest the open mailbox has got.
-    copies: HashMap<[u8; 16], u32>,
     objects: Objects,
 }
 
@@ -50,7 +47,6 @@ impl<'a> Output<'a> {
         Self {
             emit,
             open: None,
-            copies: HashMap::new(),
             objects: Objects::default(),
         }
     }
@@ -116,14 +112,6 @@ impl<'a> Output<'a> {
             .write_all(&mail.bytes)
             .map_err(temporary::unwritable)?;
         self.open(mailbox)?;
-        // Not the item's node id, which is another in the next export.
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(&mail.arrival.unwrap_or_default().to_le_bytes());
-        let mut digest = [0; 16];
-        hasher.update(&mail.bytes).finalize_xof().fill(&mut digest);
-        let copies = self.copies.entry(digest).or_default();
-        *copies += 1;
-        let source = [&digest[..], &copies.to_le_bytes()].concat();
         (self.emit)(Found::Converted(Box::new(Message {
             mailbox: mailbox.clone(),
             content,
@@ -136,7 +124,6 @@ impl<'a> Output<'a> {
             },
             uid: None,
             pop3_uidl: None,
-            source,
             label: origin.label,
         })))
     }
@@ -147,7 +134,6 @@ impl<'a> Output<'a> {
             return Ok(());
         }
         self.open = Some(mailbox.clone());
-        self.copies.clear();
         self.send(Event::Close)?;
         self.send(Event::Open(mailbox.clone(), None))
     }
