@@ -45,7 +45,7 @@ weight by name, so they follow the guard. An upgrade has one only if it needs it
 {{- $counts := "an autoscaled tier may have another number of pods until its autoscaler acts" -}}
 {{- $filter := "a new log filter or sampling rate may take 90 seconds" -}}
 {{- $warnings := dict "pre-rollback" $counts "post-upgrade" (print $filter ", and a rollback to 0.6 may need --force-conflicts") "post-rollback" (print $counts ", and " $filter) -}}
-{{- $refusals := dict "pre-upgrade" "Nothing has changed. If pods cannot use the API server here, repeat the upgrade with --set workloadsHook=false --force-conflicts" -}}
+{{- $refusals := dict "pre-upgrade" "Nothing has changed. If the image is older than 0.7.0, or pods cannot use the API server here, repeat the upgrade with --set workloadsHook=false --force-conflicts" -}}
 {{- if $applies -}}
 {{- $_ := set $refusals "pre-rollback" (printf "%s\nThe other checks have passed. To roll back without this hook, then run:\n  helm -n %s rollback %s %d --no-hooks --force-conflicts"
       (include "postino.refusedRollback" .) .Release.Namespace .Release.Name (int .Release.Revision)) -}}

@@ -36,8 +36,12 @@ pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {
     notes.extend(overview.setting_differences.iter().map(settings_note));
     let overrides = overview.telemetry.iter().flat_map(|it| &it.overrides);
     notes.extend(overrides.map(|one| {
+        let role = match one.role.as_str() {
+            "" => String::new(),
+            role => format!(" --role {role}"),
+        };
         let one = crate::telemetry::describe(one);
-        format!("a telemetry override applies to {one}; postino telemetry reset ends it")
+        format!("a telemetry override applies to {one}; postino telemetry reset{role} ends it")
     }));
     notes.iter().map(|note| output::harmless(note)).collect()
 }

@@ -11,6 +11,8 @@ use tracing_subscriber::{EnvFilter, Registry, reload};
 
 /// The target of the audit log.
 pub(crate) const AUDIT: &str = "audit";
+/// The target of the lines about changed settings, which no filter hides.
+pub const SETTINGS: &str = "settings";
 
 /// The filter of a log layer.
 pub(crate) type Reloadable = reload::Layer<EnvFilter, Registry>;
@@ -52,5 +54,5 @@ impl LogFilter {
 
 /// The last directive for a target wins. A misspelt level counts as a target, and must not hide all errors.
 fn parse(directives: &str) -> Result<EnvFilter, ParseError> {
-    EnvFilter::try_new(format!("error,{directives},{AUDIT}=info"))
+    EnvFilter::try_new(format!("error,{directives},{AUDIT}=info,{SETTINGS}=info"))
 }

@@ -37,6 +37,7 @@ mod undecided;
 mod waiting;
 
 pub use current::{current_trace_id, is_in_message, trace_id};
+pub use filter::SETTINGS;
 pub use grpc::{ServerTrace, ServerTraceLayer, call_span, client_span, record_call_status};
 pub use init::{Guard, InitError, LogFormat, Quiet, TelemetryConfig, init, logs_addresses};
 pub use live::{Controls, LiveSettings, Override, OverrideError, set_overrides};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use postino_telemetry::{Controls, LiveSettings, Role};
+use postino_telemetry::{Controls, LiveSettings, Role, SETTINGS};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -55,12 +55,15 @@ async fn apply(
         };
         match controls.apply(&quiet) {
             Ok(()) => tracing::info!(
+                target: SETTINGS,
                 filter = wanted.log.as_str(),
                 sampling = wanted.sampling,
                 read_sampling = wanted.read_sampling,
                 "telemetry settings changed"
             ),
-            Err(error) => tracing::warn!(%error, "the telemetry settings stay as they are"),
+            Err(error) => {
+                tracing::warn!(target: SETTINGS, %error, "the telemetry settings stay as they are")
+            }
         }
         last = wanted;
     }
@@ -79,6 +82,7 @@ async fn read(mut settings: Watched, data: PathBuf, configured: watch::Sender<Li
                     configured.send_replace(LiveSettings::of(&config.telemetry));
                 }
                 Some(Err(error)) => tracing::warn!(
+                    target: SETTINGS,
                     error = crate::with_causes(&error).as_str(),
                     "the changed settings file is ignored, and would prevent a restart"
                 ),

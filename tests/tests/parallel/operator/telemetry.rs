@@ -39,7 +39,9 @@ pub(crate) async fn overrides_apply_expire_and_are_audited(cluster: &Cluster) ->
     }
     until_status(cluster, "store-1", "a note on the override", |status| {
         let mut notes = list(status, "notes").iter().filter_map(Value::as_str);
-        notes.any(|note| note.contains("override applies to queue processes"))
+        notes.any(|note| {
+            note.contains("applies to queue processes") && note.contains("reset --role queue")
+        })
     })
     .await?;
 
