@@ -564,10 +564,11 @@ fn the_filter_and_sampling_change_while_a_span_is_entered() {
     work(4);
     tracing::error!("failure");
     tracing::info!(target: "audit", "action");
+    tracing::info!(target: crate::SETTINGS, "change");
     let text = process.log.0.lock().expect("no panic").clone();
     assert_eq!(
         String::from_utf8_lossy(&text),
-        "work: detail 2\nwork: detail 3\nfailure\naction\n"
+        "work: detail 2\nwork: detail 3\nfailure\naction\nchange\n"
     );
     assert_eq!(process.exported(), ["work"]);
 }
