@@ -11,7 +11,7 @@ use super::folders::{self, Destination, SourceFolder};
 use super::logins::Login;
 use super::report::{AccountReport, FolderReport};
 use super::server::SourceError;
-use super::source::Source;
+use super::source::{Selected, Source};
 use super::state::StateFiles;
 use super::{Migration, Mode, Vanished, acls, scripts, views};
 use crate::AdminError;
@@ -93,6 +93,11 @@ async fn copy_folders(
     };
     run.check_limit(&folders).await?;
     let notes = run.assign_roles(&folders).await;
+    let starts = match migration.vanished {
+        Vanished::Keep => views::starts(source, &folders).await,
+        // A message that is moved during the run may get a new UID, and must not lose its only copy.
+        Vanished::Expunge => BTreeMap::new(),
+    };
     let mut compared = None;
     for folder in &folders {
         let mut report = FolderReport::new(&folder.shown);
@@ -105,7 +110,7 @@ async fn copy_folders(
             }
             Destination::Remainder(name) => {
                 if compared.is_none() {
-                    compared = Some(match compare(&mut run, source, &folders).await {
+                    compared = Some(match compare(&mut run, source, &folders, &starts).await {
                         Err(failure) if failure.ends_account() => return Err(failure),
                         outcome => outcome,
                     });
@@ -161,6 +166,7 @@ async fn compare(
     run: &mut FolderRun<'_>,
     source: &mut Source<'_>,
     folders: &[SourceFolder],
+    starts: &BTreeMap<String, Selected>,
 ) -> Result<(), Failure> {
     let mut known = run.files.load_fingerprints()?;
     let listed = run.claims.get_mut().highest_uids();
@@ -169,6 +175,11 @@ async fn compare(
         run.files.save_fingerprints(&known)?;
     }
     run.remainders = found?;
+    for (name, start) in starts {
+        if let Some(remainder) = run.remainders.get_mut(name) {
+            remainder.end_at(*start);
+        }
+    }
     Ok(())
 }
 

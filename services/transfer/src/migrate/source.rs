@@ -165,7 +165,7 @@ impl<'a> Source<'a> {
     }
 
     /// Selects a folder read-only, so that no flag changes on the source.
-    async fn examine(&mut self, name: &str) -> Result<Selected, SourceError> {
+    pub(super) async fn examine(&mut self, name: &str) -> Result<Selected, SourceError> {
         (self.selected, self.readable) = (None, None);
         let facts = self.run(&examine(name)?, TRIES, fact).await?;
         let selected = selected(&facts);

@@ -11,7 +11,7 @@ use super::account::Failure;
 use super::fetched::{Items, ROUND};
 use super::folders::{Destination, SourceFolder};
 use super::server::SourceError;
-use super::source::Source;
+use super::source::{Selected, Source};
 use crate::archive::sink::{DIGESTED, digest};
 
 /// The fingerprints of an account's messages, by source folder.
@@ -29,6 +29,31 @@ pub(super) struct FolderPrints {
 pub(super) struct Remainder {
     pub(super) uid_validity: u32,
     pub(super) uids: BTreeSet<u32>,
+}
+
+impl Remainder {
+    /// Leaves the messages that have arrived since `start` to the next run. They may be on their way through a
+    /// folder that was copied before they came, such as INBOX, and would be doubled.
+    pub(super) fn end_at(&mut self, start: Selected) {
+        if start.uid_validity == self.uid_validity && start.uid_next != 0 {
+            self.uids.retain(|uid| *uid < start.uid_next);
+        }
+    }
+}
+
+/// The state of each virtual folder that can be opened, by its name on the source.
+pub(super) async fn starts(
+    source: &mut Source<'_>,
+    folders: &[SourceFolder],
+) -> BTreeMap<String, Selected> {
+    let mut starts = BTreeMap::new();
+    for view in folders.iter().filter(|folder| folder.is_view()) {
+        // The comparison reports a failure.
+        if let Ok(selected) = source.examine(&view.wire).await {
+            starts.insert(view.wire.clone(), selected);
+        }
+    }
+    starts
 }
 
 /// How often each fingerprint occurs.
@@ -138,6 +163,22 @@ mod tests {
             messages: (1..).zip(prints.iter().copied()).collect(),
         };
         Vec::from_iter(view.remainder(elsewhere).uids)
+    }
+
+    #[test]
+    fn mail_that_arrives_during_a_run_is_left_to_the_next() {
+        for (uid_validity, uid_next, expected) in [(1, 3, 2), (2, 3, 3), (1, 0, 3)] {
+            let mut remainder = Remainder {
+                uid_validity: 1,
+                uids: BTreeSet::from([1, 2, 3]),
+            };
+            remainder.end_at(Selected {
+                uid_validity,
+                uid_next,
+                exists: 2,
+            });
+            assert_eq!(remainder.uids.len(), expected);
+        }
     }
 
     #[test]
