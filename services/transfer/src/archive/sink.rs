@@ -493,6 +493,11 @@ impl Folder<'_> {
         Ok(())
     }
 
+    /// Reports again the keywords that an earlier run has left out of a message with these flags.
+    pub(crate) fn recheck_keywords(&mut self, flags: &FlagSet) {
+        self.keywords.recheck(flags);
+    }
+
     /// Replaces the flags and keywords of the messages with these UIDs in the store. Needs feature
     /// level 8.
     pub(crate) async fn set_flags(
@@ -626,7 +631,10 @@ impl Folder<'_> {
     /// Counts a message that the mailbox already has.
     fn count_known(&mut self, message: &Message) {
         self.report.known += 1;
-        self.memory.add(message.identity.key());
+        if let Some(key) = message.identity.key() {
+            self.memory.add(Some(key));
+            self.recheck_keywords(&message.attributes.flags);
+        }
     }
 
     fn count(

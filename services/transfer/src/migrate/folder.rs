@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use postino_archive::roles;
 use postino_proto::store::v1::MailboxState;
-use postino_types::{FlagSet, MailboxName};
+use postino_types::{Flag, FlagSet, MailboxName};
 
 use super::account::Failure;
 use super::candidates::Candidates;
@@ -73,6 +73,11 @@ impl FolderRun<'_> {
             }
         }
         report.messages = listing.len() as u64;
+        for flag in listing.values().flatten() {
+            if !flag.starts_with('\\') && flag.parse::<Flag>().is_err() {
+                report.omit(&format!("the invalid keyword {flag:.120}"));
+            }
+        }
         let mapped = name.to_string();
         let (mut state, name) = last_run.unwrap_or_else(|| (FolderState::default(), name.clone()));
         report.mailbox = Some(name.to_string());
@@ -109,6 +114,14 @@ impl FolderRun<'_> {
             .retain(|uid| !self.claims.borrow().is_foreign(&state, *uid));
         forget(folder.as_mut(), &plan.gone).await?;
         report.known = plan.known.len() as u64;
+        if let Some(folder) = &mut folder {
+            for copy in plan.known.iter().filter(|it| mailbox.contains_key(&it.uid)) {
+                // Changed flags are checked when they are stored.
+                if listing.get(&copy.source_uid) == Some(&copy.flags) {
+                    folder.recheck_keywords(&flag_set(&copy.flags));
+                }
+            }
+        }
         let mut transfer = Transfer {
             sink: self.sink,
             meter: self.meter,

@@ -3,7 +3,6 @@
 use std::collections::HashMap;
 
 use postino_archive::Attributes;
-use postino_types::Flag;
 
 use super::account::Failure;
 use super::candidates::Candidates;
@@ -218,12 +217,6 @@ impl Transfer<'_> {
             self.report.removed += 1;
             self.known.push(copy);
             return Ok(());
-        }
-        for flag in flags.iter().filter(|flag| !flag.starts_with('\\')) {
-            if flag.parse::<Flag>().is_err() {
-                self.report
-                    .omit(&format!("the invalid keyword {flag:.120} was dropped"));
-            }
         }
         let stored = Message {
             content: file,

@@ -196,13 +196,16 @@ async fn an_mbox_with_300_keywords_is_imported_whole() -> Result<()> {
         "Cases",
         "--json",
     ];
-    let output = postino.command(&import).await?;
-    assert_eq!(output.code, 1, "{}", output.stderr);
-    let summary: Value = serde_json::from_slice(&output.stdout)?;
-    let left_out = &summary["skipped"][0];
-    assert_eq!(left_out["path"], "Cases", "{summary}");
-    let start = "the limit is 256 keywords per mailbox; left out of 44 messages: k256 k257";
-    assert!(text(&left_out["reason"])?.starts_with(start), "{summary}");
+    for stored in [300, 0] {
+        let output = postino.command(&import).await?;
+        assert_eq!(output.code, 1, "{}", output.stderr);
+        let summary: Value = serde_json::from_slice(&output.stdout)?;
+        assert_eq!(summary["messages"], stored, "{summary}");
+        let left_out = &summary["skipped"][0];
+        assert_eq!(left_out["path"], "Cases", "{summary}");
+        let start = "the limit is 256 keywords per mailbox; left out of 44 messages: k256 k257";
+        assert!(text(&left_out["reason"])?.starts_with(start), "{summary}");
+    }
     let mut imap = Imap::login(postino.imap(), ALICE, PASSWORD).await?;
     assert_eq!(imap.count("Cases").await?, 300);
     imap.ok("EXAMINE Cases").await?;

@@ -55,6 +55,13 @@ impl Keywords {
         names
     }
 
+    /// Counts the keywords that a message of an earlier run still cannot get.
+    pub(super) fn recheck(&mut self, flags: &FlagSet) {
+        if self.used.len() >= self.limit {
+            self.fitting(flags, 1);
+        }
+    }
+
     fn admit(&mut self, name: &str) -> bool {
         let folded = name.to_ascii_lowercase();
         if (self.has_extra && is_well_known(name)) || self.used.contains(&folded) {
@@ -115,5 +122,7 @@ mod tests {
         let text = "the limit is 256 keywords per mailbox; left out of 2 messages: $Junk new";
         assert_eq!(keywords.take_warning().as_deref(), Some(text));
         assert_eq!(keywords.take_warning(), None);
+        keywords.recheck(&flags);
+        assert!(keywords.take_warning().is_some());
     }
 }
