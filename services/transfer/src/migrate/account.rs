@@ -19,6 +19,8 @@ use crate::archive::sink::Sink;
 
 const NOT_COMPARED: &str =
     "not compared with the other folders (--virtual-folders copies it in full)";
+const PUBLIC: &str = "public folders have mail, this one among them; import them into a shared \
+    account, and pass --no-public-folders";
 
 /// Why a folder or an account was not copied completely.
 #[derive(Debug, thiserror::Error)]
@@ -98,7 +100,7 @@ async fn copy_folders(
         // A message that is moved during the run may get a new UID, and must not lose its only copy.
         Vanished::Expunge => BTreeMap::new(),
     };
-    let mut compared = None;
+    let (mut compared, mut checks_public) = (None, migration.misses_public_folders);
     for folder in &folders {
         let mut report = FolderReport::new(&folder.shown);
         if let Some(note) = notes.get(folder.wire.as_str()) {
@@ -125,6 +127,14 @@ async fn copy_folders(
             }
             Destination::Ignored(why) => {
                 report.note(&format!("not copied: {why}"));
+                // Another user's folder comes with that account. A public one comes with none.
+                if checks_public
+                    && spaces.is_public(&folder.wire)
+                    && may_have_mail(source, folder).await
+                {
+                    report.omit(PUBLIC);
+                    checks_public = false;
+                }
                 Ok(())
             }
             Destination::Invalid(why) => {
@@ -159,6 +169,14 @@ async fn copy_folders(
         }
     }
     Ok(())
+}
+
+/// Whether the user may be able to read messages in a folder.
+async fn may_have_mail(source: &mut Source<'_>, folder: &SourceFolder) -> bool {
+    match source.examine(&folder.wire).await {
+        Ok(selected) => selected.exists > 0,
+        Err(error) => !matches!(error, SourceError::Refused(_)),
+    }
 }
 
 /// Finds what only the virtual folders have.

@@ -79,6 +79,9 @@ pub(super) struct ImapArgs {
     /// Copy no ACLs, and leave the shares as they are.
     #[arg(long)]
     pub(super) no_shares: bool,
+    /// Accept that public folders are not copied. Otherwise one that has mail gives exit status 1.
+    #[arg(long)]
+    pub(super) no_public_folders: bool,
     /// Afterwards, train the spam filter from the accounts' Junk folders and read mail.
     #[arg(long)]
     pub(super) train_spam: bool,

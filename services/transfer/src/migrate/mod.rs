@@ -83,6 +83,8 @@ struct Migration {
     sieve_port: Option<u16>,
     /// Whether ACLs are copied.
     has_shares: bool,
+    /// Whether mail in a public folder counts as left behind.
+    misses_public_folders: bool,
 }
 
 /// Runs `postino migrate imap`. Fails, after the report, if any mail was left behind.
@@ -127,6 +129,7 @@ async fn run(arguments: ImapArgs, target: Target) -> Result<(), AdminError> {
     let migration = Arc::new(Migration {
         sieve_port,
         has_shares: !arguments.no_shares,
+        misses_public_folders: !arguments.no_public_folders,
         server,
         target,
         state: arguments.state.clone(),

@@ -9,6 +9,8 @@ pub(super) struct Namespaces {
     pub(super) more_personal: Vec<String>,
     /// The prefixes of other users' and public folders. Cyrus's public folders have an empty one.
     pub(super) shared: Vec<String>,
+    /// Those of them that are for public folders.
+    pub(super) public: Vec<String>,
 }
 
 impl Namespaces {
@@ -27,7 +29,11 @@ impl Namespaces {
                 match (is_prefix, class) {
                     (true, 0) if personal.is_none() => personal = Some(text),
                     (true, 0) => found.more_personal.push(text),
-                    (true, _) => found.shared.push(text),
+                    (true, 1) => found.shared.push(text),
+                    (true, _) => {
+                        found.public.push(text.clone());
+                        found.shared.push(text);
+                    }
                     _ => {}
                 }
                 (rest, is_prefix) = (after, false);
@@ -61,6 +67,16 @@ impl Namespaces {
         });
         self.shared = owners.collect();
         self.shared.dedup();
+        self.public.clear();
+    }
+
+    /// Whether a folder that is not the user's belongs to no other account either.
+    pub(super) fn is_public(&self, name: &str) -> bool {
+        let covers = |prefix: &&String| {
+            name.starts_with(prefix.as_str()) || prefix.strip_suffix(['/', '.']) == Some(name)
+        };
+        let longest = self.shared.iter().filter(covers).max_by_key(|it| it.len());
+        longest.is_some_and(|prefix| self.public.contains(prefix))
     }
 
     /// Whether a folder is another user's or public. The longest prefix decides, and a tie goes to the user.
@@ -169,6 +185,16 @@ mod tests {
                 .filter(|name| spaces.is_shared(name, Some('.')));
             assert_eq!(shared.collect::<Vec<_>>(), expected);
         }
+    }
+
+    #[test]
+    fn a_folder_without_an_owner_is_public() {
+        let spaces =
+            Namespaces::parse(r#"* NAMESPACE (("INBOX." ".")) (("user." ".")) (("" "."))"#);
+        assert_eq!(
+            ["user", "user.bob", "users", "news.a"].map(|name| spaces.is_public(name)),
+            [false, false, true, true]
+        );
     }
 
     #[test]

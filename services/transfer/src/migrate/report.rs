@@ -44,7 +44,7 @@ pub(super) struct FolderReport {
     /// Whether someone has other rights than on the source. `notes` says who.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     shares_differ: bool,
-    /// What was left out of messages that were copied.
+    /// What was left out, other than the account's messages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     left_out: Vec<String>,
     notes: Vec<String>,
@@ -84,7 +84,7 @@ impl FolderReport {
         list_once(&mut self.notes, note);
     }
 
-    /// Records that a message was copied without a part, such as a keyword.
+    /// Records a loss that does not hold back `--expunge`, such as a keyword.
     pub(super) fn omit(&mut self, what: &str) {
         list_once(&mut self.left_out, what);
     }

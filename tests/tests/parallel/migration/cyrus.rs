@@ -131,6 +131,22 @@ async fn only_the_users_own_folders_come_from_cyrus() -> Result<()> {
     let expected = "Archive \\Archive, Drafts \\Drafts, INBOX, Junk \\Junk, Outgoing \\Sent, Trash \\Trash, news, news/2020";
     assert_eq!(roles(&mut new).await?, expected);
 
+    // No account brings a public folder's mail.
+    admin.ok("SETACL news cyrus lrsi").await?;
+    admin
+        .append("news", b"Subject: news\r\n\r\ntext\r\n")
+        .await?;
+    let mut arguments = Vec::from_iter(command.split(' '));
+    let output = postino.command(&arguments).await?;
+    assert_eq!(output.code, 1, "{output:?}");
+    let printed = output.text() + &output.stderr;
+    assert!(
+        printed.contains("news: public folders have mail"),
+        "{printed}"
+    );
+    arguments.push("--no-public-folders");
+    postino.done(&arguments).await?;
+
     let spool = postino
         .command(&["import", ALICE, &format!("{dir}/spool")])
         .await?;

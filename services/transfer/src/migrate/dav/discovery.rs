@@ -1,7 +1,7 @@
 //! Finds an account's own calendars or address books (RFC 6764 section 6).
 
 use http::StatusCode;
-use postino_dav::xml::{APPLE, CALDAV, CARDDAV, DAV, Name};
+use postino_dav::xml::{APPLE, CALDAV, CALENDARSERVER, CARDDAV, DAV, Name};
 use postino_proto::store::v1::CollectionProperties;
 
 use super::resource::Resource;
@@ -18,6 +18,9 @@ const ORDER: Name<'static> = (APPLE, "calendar-order");
 const ZONE: Name<'static> = (CALDAV, "calendar-timezone");
 const COMPONENTS: Name<'static> = (CALDAV, "supported-calendar-component-set");
 const TRANSPARENCY: Name<'static> = (CALDAV, "schedule-calendar-transp");
+/// List the users that a collection is shared with: Apple's extension, and that of ownCloud and Nextcloud.
+const INVITE: Name<'static> = (CALENDARSERVER, "invite");
+const OWNCLOUD_INVITE: Name<'static> = ("http://owncloud.org/ns", "invite");
 /// The names of the collections that Nextcloud makes of other data start with these.
 const GENERATED: [&str; 3] = [
     "contact_birthdays",
@@ -63,6 +66,8 @@ pub(super) struct Source {
     pub(super) kind: Kind,
     pub(super) url: Url,
     pub(super) properties: CollectionProperties,
+    /// Whether the source says that others have access.
+    pub(super) is_shared: bool,
 }
 
 /// `None` if the source has no service for this kind. Skipped collections are named in `warnings`.
@@ -84,6 +89,8 @@ pub(super) async fn collections(
         ZONE,
         COMPONENTS,
         TRANSPARENCY,
+        INVITE,
+        OWNCLOUD_INVITE,
         protocol.description,
     ];
     let mut sources = Vec::new();
@@ -110,6 +117,7 @@ pub(super) async fn collections(
                 sources.push(Source {
                     kind,
                     properties: properties(&found, &protocol),
+                    is_shared: is_shared(&found),
                     url: found.url,
                 });
             }
@@ -153,6 +161,11 @@ async fn homes(
         }
     }
     Ok(None)
+}
+
+fn is_shared(found: &Resource) -> bool {
+    let has_user = |list| found.children(list).iter().any(|it| it.name().1 == "user");
+    has_user(INVITE) || has_user(OWNCLOUD_INVITE)
 }
 
 fn properties(found: &Resource, protocol: &Protocol) -> CollectionProperties {

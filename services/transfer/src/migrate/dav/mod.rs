@@ -30,6 +30,9 @@ use copy::Copier;
 use session::Session;
 use url::Url;
 
+const SHARED: &str =
+    "its shares are not copied; add them with postino share add, and pass --no-shares";
+
 #[derive(Debug, Args)]
 pub(super) struct DavArgs {
     /// The source's host name, or the URL of its DAV service.
@@ -73,6 +76,9 @@ pub(super) struct DavArgs {
     /// Delete the copies of items that are no longer on the source.
     #[arg(long)]
     expunge: bool,
+    /// Accept that shares are not copied. Otherwise a shared calendar or address book gives exit status 1.
+    #[arg(long)]
+    no_shares: bool,
     /// Log in, compare and report, but change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -205,6 +211,9 @@ impl Migration {
                 let mut tally = Tally::new(&login.address, kind, &copied.name);
                 if let Err(error) = copier.copy(&source, copied, &mut tally).await {
                     tally.fail(&source.url.path, &error);
+                }
+                if source.is_shared && !self.arguments.no_shares {
+                    tally.fail(&source.url.path, &SHARED);
                 }
                 report.collections.push(tally);
                 copier.save(kind, &state)?;
