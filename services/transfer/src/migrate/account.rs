@@ -11,7 +11,7 @@ use super::folders::{self, Destination, SourceFolder};
 use super::logins::Login;
 use super::report::{AccountReport, FolderReport};
 use super::server::SourceError;
-use super::source::Source;
+use super::source::{Selected, Source};
 use super::state::StateFiles;
 use super::{Migration, Mode, Vanished, acls, scripts, views};
 use crate::AdminError;
@@ -19,6 +19,8 @@ use crate::archive::sink::Sink;
 
 const NOT_COMPARED: &str =
     "not compared with the other folders (--virtual-folders copies it in full)";
+const PUBLIC: &str = "public folders have mail, this one among them; import them into a shared \
+    account, and pass --no-public-folders";
 
 /// Why a folder or an account was not copied completely.
 #[derive(Debug, thiserror::Error)]
@@ -93,7 +95,12 @@ async fn copy_folders(
     };
     run.check_limit(&folders).await?;
     let notes = run.assign_roles(&folders).await;
-    let mut compared = None;
+    let starts = match migration.vanished {
+        Vanished::Keep => views::starts(source, &folders).await,
+        // A message that is moved during the run may get a new UID, and must not lose its only copy.
+        Vanished::Expunge => BTreeMap::new(),
+    };
+    let (mut compared, mut checks_public) = (None, migration.misses_public_folders);
     for folder in &folders {
         let mut report = FolderReport::new(&folder.shown);
         if let Some(note) = notes.get(folder.wire.as_str()) {
@@ -105,7 +112,7 @@ async fn copy_folders(
             }
             Destination::Remainder(name) => {
                 if compared.is_none() {
-                    compared = Some(match compare(&mut run, source, &folders).await {
+                    compared = Some(match compare(&mut run, source, &folders, &starts).await {
                         Err(failure) if failure.ends_account() => return Err(failure),
                         outcome => outcome,
                     });
@@ -120,6 +127,14 @@ async fn copy_folders(
             }
             Destination::Ignored(why) => {
                 report.note(&format!("not copied: {why}"));
+                // Another user's folder comes with that account. A public one comes with none.
+                if checks_public
+                    && spaces.is_public(&folder.wire)
+                    && may_have_mail(source, folder).await
+                {
+                    report.omit(PUBLIC);
+                    checks_public = false;
+                }
                 Ok(())
             }
             Destination::Invalid(why) => {
@@ -156,11 +171,20 @@ async fn copy_folders(
     Ok(())
 }
 
+/// Whether the user may be able to read messages in a folder.
+async fn may_have_mail(source: &mut Source<'_>, folder: &SourceFolder) -> bool {
+    match source.examine(&folder.wire).await {
+        Ok(selected) => selected.exists > 0,
+        Err(error) => !matches!(error, SourceError::Refused(_)),
+    }
+}
+
 /// Finds what only the virtual folders have.
 async fn compare(
     run: &mut FolderRun<'_>,
     source: &mut Source<'_>,
     folders: &[SourceFolder],
+    starts: &BTreeMap<String, Selected>,
 ) -> Result<(), Failure> {
     let mut known = run.files.load_fingerprints()?;
     let listed = run.claims.get_mut().highest_uids();
@@ -169,6 +193,11 @@ async fn compare(
         run.files.save_fingerprints(&known)?;
     }
     run.remainders = found?;
+    for (name, start) in starts {
+        if let Some(remainder) = run.remainders.get_mut(name) {
+            remainder.end_at(*start);
+        }
+    }
     Ok(())
 }
 
