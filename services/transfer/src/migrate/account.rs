@@ -7,7 +7,7 @@ use std::io;
 use postino_types::MailboxName;
 
 use super::folder::FolderRun;
-use super::folders::{self, Destination, SourceFolder};
+use super::folders::{self, Destination, SourceFolder, Virtual};
 use super::logins::Login;
 use super::report::{AccountReport, FolderReport};
 use super::server::SourceError;
@@ -77,7 +77,11 @@ async fn copy_folders(
     if spaces.resemble_postino() && source.is_postino().await? {
         spaces.narrow_to_addresses(listed.iter().map(|line| line.name.as_str()));
     }
-    let folders = folders::map(listed, &spaces, migration.views);
+    let views = match migration.views {
+        Virtual::Archive if source.has_acls().await? => Virtual::Apart,
+        views => views,
+    };
+    let folders = folders::map(listed, &spaces, views);
     let subscribed = source.list("LSUB").await?.into_iter();
     let subscribed = subscribed.filter(folders::is_selectable);
     let subscribed: BTreeSet<String> = subscribed.map(|line| line.name).collect();

@@ -58,6 +58,9 @@ pub(super) enum Destination {
 pub(super) enum Virtual {
     /// The messages that no other folder has go to Archive.
     Archive,
+    /// Those messages go to a mailbox with the name of the first virtual folder. A source with ACLs needs that: it
+    /// could later get a shared folder named Archive, whose readers would see them.
+    Apart,
     Copy,
 }
 
@@ -79,14 +82,17 @@ pub(super) fn map(
     };
     listed.insert(0, inbox);
     let is_shared = |line: &Listed| spaces.is_shared(&line.name, line.separator);
-    let is_view = |line: &Listed| views == Virtual::Archive && is_virtual(line) && !is_shared(line);
+    let is_view = |line: &Listed| views != Virtual::Copy && is_virtual(line) && !is_shared(line);
     listed.sort_by_key(is_view);
     let (mut taken, mut archive) = (BTreeSet::new(), None);
     let folder = |line: Listed| {
         let destination = if is_shared(&line) {
             Destination::Ignored("a shared or public folder")
         } else if is_view(&line) {
-            let name = archive.get_or_insert_with(|| unused("Archive", &mut taken));
+            let name = archive.get_or_insert_with(|| match views {
+                Virtual::Apart => unused(&name(&line, spaces), &mut taken),
+                _ => unused("Archive", &mut taken),
+            });
             name.clone()
                 .map_or_else(Destination::Invalid, Destination::Remainder)
         } else {
@@ -227,6 +233,8 @@ mod tests {
         let lines = [("All Mail", Some(NameAttribute::All))];
         let expected = ["INBOX", "remainder to Archive"];
         assert_eq!(mapped(&lines, Virtual::Archive), expected);
+        let expected = ["INBOX", "remainder to All Mail"];
+        assert_eq!(mapped(&lines, Virtual::Apart), expected);
         assert_eq!(mapped(&lines, Virtual::Copy), ["INBOX", "All Mail"]);
     }
 
