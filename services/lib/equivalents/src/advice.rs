@@ -30,9 +30,9 @@ pub enum Topic {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// Nothing is to be done.
+    /// No value of it changes where mail goes, who may send, or what is encrypted.
     NotNeeded,
-    /// A setting or a command has that effect.
+    /// Postino has that effect: by itself, or with a setting or a command.
     Equivalent,
     /// Postino lacks it. The text names the substitute.
     NotSupported,
@@ -45,6 +45,8 @@ pub(crate) struct Advice {
     pub(crate) verdict: Verdict,
     pub(crate) topic: Topic,
     pub(crate) needs_decision: bool,
+    /// Whether there is nothing to do.
+    pub(crate) is_settled: bool,
     /// Replaces the setting's name, if this is about a part of it or about its service.
     pub(crate) subject: Option<String>,
     pub(crate) text: String,
@@ -59,6 +61,7 @@ impl Advice {
             verdict,
             topic: Topic::Other,
             needs_decision: matches!(verdict, Verdict::NotSupported | Verdict::Unknown),
+            is_settled: verdict == Verdict::NotNeeded,
             subject: None,
             text: text.to_owned(),
             settings: Vec::new(),
@@ -66,12 +69,21 @@ impl Advice {
         }
     }
 
+    /// Only for a table's row, since it must hold for every value.
     pub(crate) fn needless(text: &str) -> Self {
         Self::new(Verdict::NotNeeded, text)
     }
 
+    /// Postino behaves the same with this value, or other advice covers it.
+    pub(crate) fn settled(text: &str) -> Self {
+        Self {
+            is_settled: true,
+            ..Self::same(text)
+        }
+    }
+
     pub(crate) fn off() -> Self {
-        Self::needless("Empty, or turned off.")
+        Self::settled("Empty, or turned off.")
     }
 
     pub(crate) fn same(text: &str) -> Self {
@@ -95,6 +107,7 @@ impl Advice {
 
     pub(crate) fn undecided(mut self) -> Self {
         self.needs_decision = true;
+        self.is_settled = false;
         self
     }
 
@@ -102,6 +115,10 @@ impl Advice {
     pub(crate) fn but(mut self, sentence: &str) -> Self {
         self.text = format!("{} {sentence}", self.text).trim_start().to_owned();
         self.undecided()
+    }
+
+    pub(crate) fn but_if(self, condition: bool, sentence: &str) -> Self {
+        if condition { self.but(sentence) } else { self }
     }
 
     pub(crate) fn about(mut self, topic: Topic) -> Self {
@@ -133,10 +150,12 @@ impl Advice {
 
     /// For a setting that holds only for one service or network, whereas ours would hold for all.
     pub(crate) fn narrowed(mut self) -> Self {
-        if self.settings.is_empty() {
-            return self;
+        if self.is_settled {
+            self.text.clear();
         }
-        self.verdict = Verdict::NotSupported;
-        self.but("It holds for one service or network only. Postino's setting would hold for all.")
+        if self.verdict != Verdict::Unknown {
+            self.verdict = Verdict::NotSupported;
+        }
+        self.but("It holds for one service or network only. Postino's settings hold for all.")
     }
 }

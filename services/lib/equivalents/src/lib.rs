@@ -1,5 +1,9 @@
 //! What the settings of Postfix and Dovecot become in Postino: the tables of `postino migrate check`. No I/O.
 //!
+//! A setting is "not needed" only by its exact name, and only if no value of it changes where mail goes, who may
+//! send, or what is encrypted. Any other is judged by its value, together with the settings and defaults that modify
+//! it. In doubt, it needs a decision.
+//!
 //! No finding repeats a value as it was given, since any value may hold a password. A suggestion contains only
 //! what was parsed as a number, a network, a host name or a path.
 
@@ -40,17 +44,21 @@ pub fn check(files: &[(&str, &str)]) -> Result<Report, ReadError> {
         };
         findings.extend(advice.into_iter().map(|it| Finding::new(setting, it)));
     }
+    findings.extend(postfix::advise_defaults(&site));
     Ok(Report::new(findings))
 }
 
 /// Inputs that give each entry of the tables this value, so that a test can try all advice.
 pub fn examples(value: &str) -> Vec<String> {
+    const POSTFIX: &str = "compatibility_level = 3.6\nmyhostname = mail.example.org\n";
     let mut inputs = Vec::new();
     for name in postfix::TABLE.examples() {
-        inputs.push(format!("biff = no\n{name} = {value}\n"));
+        inputs.push(format!("{POSTFIX}{name} = {value}\n"));
     }
     for word in postfix::RESTRICTIONS.examples() {
-        inputs.push(format!("smtpd_client_restrictions = {word} {value}\n"));
+        inputs.push(format!(
+            "{POSTFIX}smtpd_client_restrictions = {word} {value}\n"
+        ));
     }
     for name in dovecot::TABLE.examples() {
         inputs.push(match name.strip_suffix("{}") {

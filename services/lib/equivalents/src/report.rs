@@ -20,7 +20,7 @@ pub struct Finding {
     pub name: String,
     /// The file's name.
     pub file: String,
-    /// From 1.
+    /// From 1, or 0 for a default of Postfix that the file does not change.
     pub line: usize,
     /// What it affects.
     pub topic: Topic,
@@ -28,6 +28,8 @@ pub struct Finding {
     pub verdict: Verdict,
     /// False if the settings and commands are all that is to be done.
     pub needs_decision: bool,
+    /// True if it is not needed, if Postino behaves the same by itself, or if another finding covers it.
+    pub nothing_to_do: bool,
     /// The reason, or the substitute. May be empty.
     pub text: String,
     /// Lines for the start of the configuration file.
@@ -46,15 +48,33 @@ impl Finding {
             topic: advice.topic,
             verdict: advice.verdict,
             needs_decision: advice.needs_decision,
+            nothing_to_do: advice.is_settled,
             text: advice.text,
             settings: advice.settings,
             commands: advice.commands,
         }
     }
 
-    /// `None` if it is not needed.
+    /// `None` if there is nothing to do.
     fn shown_topic(&self) -> Option<Topic> {
-        (self.verdict != Verdict::NotNeeded).then_some(self.topic)
+        (!self.nothing_to_do).then_some(self.topic)
+    }
+
+    /// Its place within its topic: domains must exist before accounts, and those before aliases and the rest.
+    fn stage(&self) -> usize {
+        let stages = [
+            "postino domain add",
+            "postino account import",
+            "postino alias import",
+        ];
+        match self.commands.first() {
+            Some(command) => match stages.iter().position(|it| command.starts_with(it)) {
+                Some(stage) if self.topic == Topic::Routing => stage + 1,
+                _ if self.needs_decision => 0,
+                _ => stages.len() + 1,
+            },
+            None => 0,
+        }
     }
 
     /// Findings for which this is equal are printed as one.
@@ -78,13 +98,15 @@ impl Finding {
             Some(Topic::Mailboxes) => "Mailboxes",
             Some(Topic::Tls) => "TLS",
             Some(Topic::Other) => "Limits and other settings",
-            None => "Not needed here",
+            None if self.verdict == Verdict::NotNeeded => "Not needed here",
+            None => "Nothing more to do for these values",
         }
     }
 
     fn label(&self) -> &'static str {
         match (self.verdict, self.needs_decision) {
             (Verdict::NotNeeded, _) => "",
+            (Verdict::Equivalent, false) if self.nothing_to_do => "",
             (Verdict::Equivalent, false) => "Equivalent:",
             (Verdict::Equivalent, true) => "DECIDE, equivalent:",
             (Verdict::NotSupported, _) => "DECIDE, not supported:",
@@ -98,7 +120,7 @@ impl Finding {
 pub struct Report {
     /// How many findings need a decision.
     pub decisions: usize,
-    /// By topic. Those that are not needed come last.
+    /// By topic, and in the order in which to run their commands. Those with nothing to do come last.
     pub findings: Vec<Finding>,
 }
 
@@ -107,8 +129,10 @@ impl Report {
         suggest_each_key_once(&mut findings);
         findings.sort_by_key(|it| {
             (
-                it.shown_topic().is_none(),
+                it.nothing_to_do,
+                it.verdict == Verdict::NotNeeded,
                 it.shown_topic(),
+                it.stage(),
                 !it.needs_decision,
             )
         });
@@ -140,7 +164,12 @@ fn suggest_each_key_once(findings: &mut [Finding]) {
         .iter_mut()
         .filter(|it| it.verdict == Verdict::Equivalent);
     let mut equivalents = Vec::from_iter(equivalents);
-    equivalents.sort_by_key(|it| it.settings.iter().any(|line| is_placeholder(line)));
+    equivalents.sort_by_key(|it| {
+        (
+            it.settings.iter().any(|line| is_placeholder(line)),
+            it.needs_decision,
+        )
+    });
     let mut firsts: HashMap<String, (String, Finding)> = HashMap::new();
     for finding in equivalents {
         let given = finding.clone();
@@ -199,7 +228,7 @@ impl fmt::Display for Report {
                 heading = first.heading();
                 writeln!(to, "{heading}\n")?;
             }
-            if first.verdict == Verdict::NotNeeded {
+            if first.nothing_to_do {
                 let mut names: Vec<String> =
                     group.iter().map(|it| format!("{},", it.name)).collect();
                 names.dedup();
@@ -209,11 +238,11 @@ impl fmt::Display for Report {
                 paragraph(to, "  ", names.iter().map(String::as_str))?;
             } else {
                 for it in &group {
-                    paragraph(
-                        to,
-                        "  ",
-                        [format!("{} ({}:{})", it.name, it.file, it.line).as_str()],
-                    )?;
+                    let title = match it.line {
+                        0 => format!("{} (Postfix's default)", it.name),
+                        line => format!("{} ({}:{line})", it.name, it.file),
+                    };
+                    paragraph(to, "  ", [title.as_str()])?;
                 }
             }
             let text = format!("{} {}", first.label(), first.text);

@@ -11,6 +11,7 @@ const EXPANSIONS: usize = 200;
 const LONGEST: usize = 1 << 16;
 
 pub(crate) struct Site<'a> {
+    pub(crate) settings: &'a [Setting],
     /// By scope, and then by name.
     values: HashMap<&'a str, HashMap<&'a str, &'a str>>,
     /// The variables in the values that Postfix's table reads.
@@ -26,11 +27,11 @@ pub(crate) struct Given<'a> {
 }
 
 impl Given<'_> {
-    /// The value of another setting in the same section or service, or in main.cf. `None` if it is empty.
+    /// The value of another setting in the same section or service, or in main.cf, or its default. `None` if it is empty.
     pub(crate) fn other(&self, name: &str) -> Option<String> {
         let scope = self.setting.scope.as_str();
         let value = match self.setting.program {
-            Program::Postfix => self.site.expand(scope, self.site.parameter(scope, name)?),
+            Program::Postfix => self.site.value(scope, name),
             Program::Dovecot => self.site.get(scope, name)?.to_owned(),
         };
         Some(value).filter(|it| !it.is_empty())
@@ -80,6 +81,7 @@ fn chosen(condition: &str, is_set: bool) -> Option<&str> {
 impl<'a> Site<'a> {
     pub(crate) fn new(settings: &'a [Setting]) -> Self {
         let mut site = Self {
+            settings,
             values: HashMap::new(),
             variables: HashSet::new(),
         };
@@ -107,15 +109,15 @@ impl<'a> Site<'a> {
         self.variables.contains(name)
     }
 
-    /// A parameter of Postfix, with the defaults that other values often refer to.
-    fn parameter(&self, scope: &str, name: &str) -> Option<&'a str> {
+    /// A parameter of Postfix as a service sees it, unexpanded. `None` if its default is not known.
+    pub(crate) fn parameter(&self, scope: &str, name: &str) -> Option<&'a str> {
         let given = self.get(scope, name).or_else(|| self.get(MAIN, name));
-        given.or_else(|| match name {
-            "mydomain" => Some(self.get(MAIN, "myhostname")?.split_once('.')?.1),
-            "myorigin" => Some("$myhostname"),
-            "config_directory" => Some("/etc/postfix"),
-            _ => None,
-        })
+        given.or_else(|| postfix::default(self, scope, name))
+    }
+
+    /// A parameter of Postfix as a service sees it, expanded. Empty if its default is not known.
+    pub(crate) fn value(&self, scope: &str, name: &str) -> String {
+        self.expand(scope, self.parameter(scope, name).unwrap_or_default())
     }
 
     /// A variable without a known value stays, so that the result is not taken for complete.
@@ -132,7 +134,7 @@ impl<'a> Site<'a> {
             let known = self.parameter(scope, variable);
             let replacement = match condition {
                 "" => known,
-                _ => chosen(condition, known.is_some_and(|it| !it.is_empty())),
+                _ => known.and_then(|it| chosen(condition, !it.is_empty())),
             };
             text.push_str(before);
             match replacement.filter(|_| *left > 0 && text.len() < LONGEST) {

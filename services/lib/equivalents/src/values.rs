@@ -95,6 +95,11 @@ pub(crate) fn network(value: &str) -> Option<IpNet> {
     (network.prefix_len() > 0).then(|| network.trunc())
 }
 
+/// `localhost`, or a loopback address or network.
+pub(crate) fn is_loopback(value: &str) -> bool {
+    value == "localhost" || network(value).is_some_and(|it| it.addr().is_loopback())
+}
+
 /// `None` unless every word is a network.
 pub(crate) fn networks(value: &str) -> Option<Vec<IpNet>> {
     let networks: Option<Vec<IpNet>> = words(value).into_iter().map(network).collect();

@@ -34,15 +34,21 @@ fn find(setting: &Setting) -> Option<&'static Row> {
     if let Some(list) = kinds.first().filter(|it| LISTS.contains(it)) {
         return TABLE.exact(list);
     }
+    if let Some(whole) = kinds.iter().find_map(|it| TABLE.exact(&format!("{it}/"))) {
+        return Some(whole);
+    }
     // In 2.3, `quota_rule2` is a second `quota_rule`.
     let name = setting
         .name
         .trim_end_matches(|it: char| it.is_ascii_digit());
     let mut names: Vec<String> = kinds.iter().map(|kind| format!("{kind}_{name}")).collect();
-    // The names in these sections are the operator's own.
-    if !matches!(kinds.first(), Some(&("dict" | "import_environment"))) {
-        names.push(name.to_owned());
-    }
+    names.push(match name.strip_prefix("imapsieve_mailbox") {
+        Some(rest) => format!(
+            "imapsieve_mailbox{}",
+            rest.trim_start_matches(|it: char| it.is_ascii_digit())
+        ),
+        None => name.to_owned(),
+    });
     let exact = names.iter().find_map(|it| TABLE.exact(it));
     exact.or_else(|| names.iter().find_map(|it| TABLE.by_pattern(it)))
 }
@@ -59,5 +65,9 @@ pub(crate) fn advise(site: &Site<'_>, setting: &Setting) -> Vec<Advice> {
         .sections
         .iter()
         .any(|it| it.kind == "local" || it.kind == "remote");
-    vec![if is_narrow { advice.narrowed() } else { advice }]
+    vec![if is_narrow && !advice.settings.is_empty() {
+        advice.narrowed()
+    } else {
+        advice
+    }]
 }

@@ -1,7 +1,7 @@
 //! The advice that depends on a setting's value.
 
-use crate::advice::Advice;
-use crate::postfix::tls_files;
+use crate::advice::{Advice, Topic};
+use crate::postfix::{server_versions, tls_files};
 use crate::site::Given;
 use crate::values::{self, duration, host, is_yes, path, seconds, size, words};
 
@@ -65,9 +65,15 @@ fn passwd_file(given: &Given<'_>) -> Advice {
     let scheme = scheme
         .map(|it| format!(" --default-scheme {it}"))
         .unwrap_or_default();
+    // With the domains and aliases, since the commands must run in that order.
     Advice::same("Users keep their passwords. See import-accounts.md.")
+        .but_if(file == "FILE", "This command cannot tell the file's name.")
+        .about(Topic::Routing)
         .run(&format!("account import {file}{scheme}"))
 }
+
+/// The extra fields and arguments that only say where mail is stored.
+const STORAGE_FIELDS: [&str; 6] = ["uid", "gid", "home", "mail", "username_format", "scheme"];
 
 /// The extra fields of a password or user database.
 pub(super) fn fields(given: &Given<'_>) -> Option<Advice> {
@@ -78,10 +84,92 @@ pub(super) fn fields(given: &Given<'_>) -> Option<Advice> {
         )
     } else if has("quota_") {
         Advice::by_hand("Set `store.quota_size` before you create the accounts.")
+    } else if words(&given.value)
+        .iter()
+        .filter_map(|it| it.split_once('='))
+        .all(|it| STORAGE_FIELDS.contains(&it.0))
+        && !has("nologin")
+        && !has("nopassword")
+    {
+        Advice::settled("It is part of the advice for its section.")
     } else {
-        Advice::needless("It is part of the advice for its section.")
+        Advice::lacking(
+            "Postino has no extra fields. Check whether one of these changes who may log in, or whose mailbox gets the mail.",
+        )
     })
 }
+
+/// `skip`, `result_success` and their kind, which combine password databases.
+pub(super) fn chain(given: &Given<'_>) -> Option<Advice> {
+    Some(
+        match given.is_on("master") || given.is_on("passdb_master") {
+            true => Advice::settled("It is part of the advice for its section."),
+            false => Advice::lacking(
+                "Each account has one source of its password. Import only the accounts that may log in.",
+            ),
+        },
+    )
+}
+
+/// `listen`, and the address and port of a listener.
+pub(super) fn listener(given: &Given<'_>) -> Option<Advice> {
+    let usual = match within(given, "inet_listener") {
+        Some("imap") => "143",
+        Some("imaps") => "993",
+        Some("pop3") => "110",
+        Some("pop3s") => "995",
+        Some("sieve") => "4190",
+        Some("submission") => "587",
+        Some("submissions") => "465",
+        _ => "",
+    };
+    let is_usual = match given.setting.name.as_str() {
+        "port" => given.value == usual,
+        "ssl" => is_yes(&given.value) == ["993", "995", "465"].contains(&usual),
+        _ => words(&given.value)
+            .iter()
+            .all(|it| ["*", "::", "[::]", "0.0.0.0"].contains(it)),
+    };
+    Some(match is_usual {
+        true => Advice::settled(
+            "Each listener has its own address, such as `listen.imap`, or is \"off\".",
+        ),
+        false => Advice::by_hand(
+            "This listener is off, limited to some addresses, or not a usual one. Set `listen.imap` and the others to match.",
+        ),
+    })
+}
+
+/// The server through which Dovecot sends.
+pub(super) fn submission_host(given: &Given<'_>) -> Option<Advice> {
+    let name = given
+        .value
+        .rsplit_once(':')
+        .map_or(given.value.as_str(), |it| it.0);
+    Some(match values::is_loopback(name) {
+        true => Advice::settled("Postino sends redirects, replies and submitted mail itself."),
+        false => Advice::by_hand(
+            "Postino sends redirects, replies and submitted mail like all other mail. If that server must stay on the way, make it a smart host. See outbound.md.",
+        ),
+    })
+}
+
+/// `vfile`, or `vfile:FILE` with global ACLs.
+pub(super) fn acl(given: &Given<'_>) -> Option<Advice> {
+    Some(
+        match given
+            .value
+            .split(':')
+            .nth(1)
+            .is_some_and(|it| !it.is_empty())
+        {
+            true => Advice::by_hand(GLOBAL_ACLS).run("share add ADDRESS ADDRESS"),
+            false => Advice::settled("Shares come with the mail. See sharing.md."),
+        },
+    )
+}
+
+pub(super) const GLOBAL_ACLS: &str = "Global ACLs are not copied. Add each share, and remove those that they overrule. See sharing.md.";
 
 pub(super) fn plaintext(given: &Given<'_>) -> Option<Advice> {
     let is_allowed = is_yes(&given.value) == (given.setting.name == "auth_allow_cleartext");
@@ -90,7 +178,7 @@ pub(super) fn plaintext(given: &Given<'_>) -> Option<Advice> {
         match is_allowed && !remote.is_some_and(|it| it.addr().is_loopback()) {
             true => Advice::by_hand("Passwords then cross the network unencrypted.")
                 .set_text("auth.plaintext", "always"),
-            false => Advice::needless("Postino takes passwords only over TLS, or from loopback."),
+            false => Advice::settled("Postino takes passwords only over TLS, or from loopback."),
         },
     )
 }
@@ -101,7 +189,7 @@ pub(super) fn mechanisms(given: &Given<'_>) -> Option<Advice> {
     names.retain(|it| !["plain", "login"].contains(it));
     let is_oauth = |name: &&str| ["xoauth2", "oauthbearer"].contains(name);
     Some(if names.is_empty() {
-        Advice::needless("Postino offers PLAIN and LOGIN.")
+        Advice::settled("Postino offers PLAIN and LOGIN.")
     } else if names.iter().all(is_oauth) {
         Advice::by_hand("Connect the provider with `postino sso add`. See sso.md.")
     } else {
@@ -120,7 +208,7 @@ pub(super) fn user_name(given: &Given<'_>) -> Option<Advice> {
     let value = given.value.replace(' ', "");
     Some(
         match ["%u", "%Lu", "%{user}", "%{user|lower}"].contains(&value.as_str()) {
-            true => Advice::needless("A login name is an address, in any case."),
+            true => Advice::settled("A login name is an address, in any case."),
             false => Advice::by_hand(
                 "A login name is an address. For names without a domain, set `auth.default_domain`.",
             ),
@@ -145,7 +233,8 @@ pub(super) fn trusted_networks(given: &Given<'_>) -> Option<Advice> {
 }
 
 pub(super) fn proxies(given: &Given<'_>) -> Option<Advice> {
-    let advice = Advice::same("These networks must then send the PROXY header on every listener.");
+    let advice =
+        Advice::by_hand("These networks must then send the PROXY header on every listener.");
     Some(advice.set_list("net.proxy_protocol_from", &values::networks(&given.value)?))
 }
 
@@ -153,7 +242,7 @@ pub(super) fn protocols(given: &Given<'_>) -> Option<Advice> {
     Some(match words(&given.value).contains(&"sieve") {
         true => Advice::same("IMAP, POP3 and submission are on by default, but not ManageSieve.")
             .set_text("listen.managesieve", "[::]:4190"),
-        false => Advice::needless(
+        false => Advice::settled(
             "Each listener has its own address, such as `listen.imap`, or is \"off\".",
         ),
     })
@@ -186,7 +275,7 @@ pub(super) fn plugins(given: &Given<'_>) -> Option<Advice> {
         }
     }
     Some(match texts.is_empty() {
-        true => Advice::needless("Quotas, sharing, Sieve, search and compression are built in."),
+        true => Advice::settled("Quotas, sharing, Sieve, search and compression are built in."),
         false => Advice::lacking(&texts.join(" ")),
     })
 }
@@ -204,7 +293,7 @@ pub(super) fn extensions(given: &Given<'_>) -> Option<Advice> {
                 .any(|it| it == name.trim_start_matches('+'))
     };
     Some(match words(&given.value).iter().all(is_ours) {
-        true => Advice::needless("Postino has these Sieve extensions."),
+        true => Advice::settled("Postino has these Sieve extensions."),
         false => Advice::lacking(
             "Postino lacks one of these extensions, such as notify or vnd.dovecot.pipe. The import names each script \
              that needs one. See sieve.md.",
@@ -214,9 +303,7 @@ pub(super) fn extensions(given: &Given<'_>) -> Option<Advice> {
 
 pub(super) fn location(given: &Given<'_>) -> Option<Advice> {
     if within(given, "namespace").is_some() {
-        return Some(Advice::needless(
-            "It is part of the advice for its section.",
-        ));
+        return Some(Advice::settled("It is part of the advice for its section."));
     }
     let advice =
         Advice::same("Copy the mail over IMAP, or from Maildir or mbox files. See migrate.md.");
@@ -243,7 +330,7 @@ pub(super) fn namespace(given: &Given<'_>) -> Option<Advice> {
             "Folders have no prefix, and / as their separator. A client may download a folder again whose name \
              changes. See migrate.md.",
         ),
-        _ => Advice::needless("Folders and their special uses come with the mail."),
+        _ => Advice::settled("Folders and their special uses come with the mail."),
     })
 }
 
@@ -282,7 +369,7 @@ fn quota(bytes: Option<u64>, messages: Option<u32>) -> Advice {
 }
 
 fn folder_quota() -> Advice {
-    Advice::needless(
+    Advice::settled(
         "One quota covers all folders. A user with a full mailbox can still delete mail.",
     )
 }
@@ -319,7 +406,7 @@ pub(super) fn quota_limit(given: &Given<'_>) -> Option<Advice> {
 /// `storage=95%% quota-warning 95 %u`, or in 2.4 only the number.
 pub(super) fn quota_warning(given: &Given<'_>) -> Option<Advice> {
     if given.value.starts_with('-') || given.other("threshold").is_some_and(|it| it == "under") {
-        return Some(Advice::needless("Postino warns only when the usage rises."));
+        return Some(Advice::settled("Postino warns only when the usage rises."));
     }
     let number = given
         .value
@@ -347,7 +434,7 @@ fn script(kind: &str) -> Advice {
             Advice::lacking("Use a domain's script that runs after the user's. See sieve.md.")
                 .run("sieve put --domain DOMAIN --after FILE")
         }
-        _ => Advice::needless("Users' scripts come with the mail. See sieve.md."),
+        _ => Advice::settled("Users' scripts come with the mail. See sieve.md."),
     }
 }
 
@@ -367,7 +454,7 @@ pub(super) fn script_section(given: &Given<'_>) -> Option<Advice> {
             .iter()
             .all(|it| it.kind == "protocol");
     Some(match is_imap {
-        true => Advice::needless(IMAP_SIEVE),
+        true => Advice::lacking(IMAP_SIEVE),
         false => script(&given.other("type").unwrap_or_default()),
     })
 }
@@ -378,7 +465,7 @@ pub(super) fn uidl(given: &Given<'_>) -> Option<Advice> {
     let value = given.value.replace(' ', "");
     Some(
         match ["%08Xu%08Xv", "%{uid|hex(8)}%{uidvalidity|hex(8)}"].contains(&value.as_str()) {
-            true => Advice::needless("Imports assume this format."),
+            true => Advice::settled("Imports assume this format."),
             false => Advice::by_hand(
                 "Import the files with this format, or POP3 clients download their mail again.",
             )
@@ -424,14 +511,11 @@ pub(super) fn certificate(given: &Given<'_>) -> Option<Advice> {
 }
 
 pub(super) fn tls_version(given: &Given<'_>) -> Option<Advice> {
-    Some(match given.value.as_str() {
-        "TLSv1.2" | "TLSv1.3" | "LATEST" => {
-            Advice::needless("Postino speaks TLS 1.2 and 1.3, with fixed ciphers. See smtp.md.")
-        }
-        _ => Advice::lacking(
-            "Postino needs TLS 1.2 or later. Old devices need a proxy. See configure.md.",
-        ),
-    })
+    let version = given
+        .value
+        .replace("LATEST", "TLSv1.3")
+        .replace("ANY", "TLSv1");
+    server_versions(&format!(">={version}"))
 }
 
 pub(super) fn executable(given: &Given<'_>) -> Option<Advice> {
@@ -440,6 +524,6 @@ pub(super) fn executable(given: &Given<'_>) -> Option<Advice> {
             "Postino runs no script at login. It records each account's logins itself.",
         )
         .run("account logins ADDRESS"),
-        false => Advice::needless("It concerns Dovecot's own files and processes."),
+        false => Advice::settled("It concerns Dovecot's own files and processes."),
     })
 }

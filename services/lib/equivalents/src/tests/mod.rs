@@ -1,17 +1,26 @@
+mod audit;
+mod combinations;
+
 use crate::{Finding, Program, ReadError, Report, Topic, Verdict, check, examples};
 
-const POSTFIX: &str = include_str!("../samples/postconf.txt");
-const DOVECOT_2_3: &str = include_str!("../samples/doveconf-2.3.txt");
-const DOVECOT_2_4: &str = include_str!("../samples/doveconf-2.4.txt");
+const POSTFIX: &str = include_str!("../../samples/postconf.txt");
+const DOVECOT_2_3: &str = include_str!("../../samples/doveconf-2.3.txt");
+const DOVECOT_2_4: &str = include_str!("../../samples/doveconf-2.4.txt");
+
+/// A main.cf whose defaults need no decision.
+const BASE: &str = "compatibility_level = 3.6\nmyhostname = mail.example.org\nmydestination =\nrecipient_delimiter = +\n";
 
 fn report(text: &str) -> Report {
     check(&[("input", text)]).expect(text)
 }
 
-/// The verdict, "?" for a decision, and then the settings and commands.
+/// The verdict or "Settled", "?" for a decision, and then the settings and commands.
 fn summary(finding: &Finding) -> String {
     let mark = if finding.needs_decision { "?" } else { "" };
-    let mut parts = vec![format!("{:?}{mark}", finding.verdict)];
+    let mut parts = vec![match finding.verdict {
+        Verdict::Equivalent if finding.nothing_to_do => "Settled".to_owned(),
+        verdict => format!("{verdict:?}{mark}"),
+    }];
     parts.extend(finding.settings.iter().chain(&finding.commands).cloned());
     parts.join("; ")
 }
@@ -37,8 +46,8 @@ fn postfix_values_are_translated() {
     assert_findings(
         POSTFIX,
         r#"
-        mynetworks -> Equivalent?; listen.relay = "0.0.0.0:2526"; ingress.relay.networks = ["127.0.0.0/8", "::1/128", "10.0.8.0/24"]; ingress.relay.sender_domains = ["@hosted"]
-        alias_maps -> Equivalent; postino alias import /etc/aliases --domain example.org
+        mynetworks -> Equivalent?; listen.relay = "0.0.0.0:2526"; ingress.relay.networks = ["127.0.0.0/8", "::1/128", "10.0.8.0/24"]; ingress.relay.sender_domains = ["@hosted"]; ingress.relay.any_sender = ["127.0.0.0/8", "::1/128", "10.0.8.0/24"]
+        alias_maps -> Settled
         always_bcc -> Equivalent; postino rule add journal --copy archive@example.org
         biff -> NotNeeded
         delay_warning_time -> Equivalent; queue.delay_notice = "4h"
@@ -46,18 +55,18 @@ fn postfix_values_are_translated() {
         maximal_queue_lifetime -> Equivalent; queue.lifetime = "20d"; store.filed_ttl = "21d"
         message_size_limit -> Equivalent; ingress.max_size = "100 MiB"; store.message_limit = "100 MiB"; access.imap.max_append = "100 MiB"
         mydestination -> Equivalent; postino domain add mail.example.org
-        our_checks -> NotNeeded
-        postscreen_dnsbl_sites -> Equivalent; ingress.spam.dns_lists = ["one.example*6", "two.example*2", "allow.example=127.0.[0..255].[2;3]*-4"]
-        recipient_delimiter -> Equivalent; directory.recipient_delimiters = "+-"
+        our_checks -> Settled
+        postscreen_dnsbl_sites -> Equivalent?; ingress.spam.dns_lists = ["one.example*6", "two.example*2", "allow.example=127.0.[0..255].[2;3]*-4"]
+        recipient_delimiter -> Equivalent?; directory.recipient_delimiters = "+-"
         smtpd_hard_error_limit -> Equivalent; ingress.max_errors = 20
         smtpd_milters -> Equivalent?; ingress.milters = [{ address = "unix:/run/clamav/milter.sock", on_failure = "accept" }]; postino domain dkim import DOMAIN FILE --selector NAME
         smtpd_recipient_restrictions: reject_rbl_client -> Equivalent?
-        smtpd_recipient_restrictions: check_policy_service -> Equivalent; ingress.spam.greylist = true
-        smtpd_recipient_restrictions: reject_unknown_client_hostname -> NotNeeded
-        smtpd_recipient_restrictions: reject_unknown_sender_domain -> Equivalent; inbound.reject_unknown_sender_domain = true
+        smtpd_recipient_restrictions: check_policy_service -> Equivalent?; ingress.spam.greylist = true
+        smtpd_recipient_restrictions: reject_unknown_client_hostname -> Settled
+        smtpd_recipient_restrictions: reject_unknown_sender_domain -> Equivalent?; inbound.reject_unknown_sender_domain = true
         smtpd_tls_key_file -> Equivalent; tls.certificate = "/etc/postfix/mail.pem"; tls.key = "/etc/postfix/mail.key"
         vendor_token -> Unknown?
-        virtual_alias_maps -> Equivalent?; postino alias import /etc/postfix/virtual; postino alias import FILE
+        virtual_alias_maps -> Equivalent?; postino alias import /etc/postfix/virtual FILE /etc/aliases --domain mail.example.org
         virtual_mailbox_domains -> Equivalent; postino domain add example.org; postino domain add example.com
         "#,
     );
@@ -87,18 +96,18 @@ fn an_override_never_becomes_a_plain_setting_for_all() {
     assert_findings(
         POSTFIX,
         r#"
-        submission/inet/smtpd_client_restrictions: reject -> NotNeeded
-        submission/inet/smtpd_tls_security_level -> NotNeeded
+        submission/inet/smtpd_client_restrictions: reject -> Settled
+        submission/inet/smtpd_tls_security_level -> Settled
         submission/inet/message_size_limit -> NotSupported?; ingress.max_size = "1048576 B"
         2525/inet -> NotSupported?
-        127.0.0.1:10025/inet/mynetworks -> NotNeeded
-        smtp-amavis/unix/smtp_tls_security_level -> NotNeeded
+        127.0.0.1:10025/inet/mynetworks -> Settled
+        smtp-amavis/unix/smtp_tls_security_level -> Settled
         "#,
     );
     assert_findings(
         DOVECOT_2_3,
         r#"
-        remote 127.0.0.1/disable_plaintext_auth -> NotNeeded
+        remote 127.0.0.1/disable_plaintext_auth -> Settled
         remote 10.0.9.0/24/disable_plaintext_auth -> NotSupported?; auth.plaintext = "always"
         "#,
     );
@@ -122,7 +131,7 @@ fn what_would_relay_or_refuse_differently_needs_a_decision() {
             "smtpd_client_restrictions: reject -> NotSupported?",
         ),
         (
-            "smtpd_relay_restrictions = our_class",
+            "smtpd_relay_restrictions = our_class reject_unauth_destination",
             "smtpd_relay_restrictions: our_class -> Unknown?",
         ),
         (
@@ -139,9 +148,10 @@ fn what_would_relay_or_refuse_differently_needs_a_decision() {
         ),
         (
             "relayhost = [example.net]\nrelayhost =",
-            "relayhost -> NotNeeded",
+            "relayhost -> Settled",
         ),
     ] {
+        let input = &format!("{BASE}{input}");
         assert_findings(input, expected);
         assert_eq!(
             report(input).decisions,
@@ -188,17 +198,14 @@ fn both_versions_of_dovecot_give_the_same_advice() {
         DOVECOT_2_4,
         "passdb pam -> NotSupported?; postino account import FILE --domain DOMAIN
          mail_plugins/mail_crypt -> NotSupported?
-         mail_plugins/virtual -> NotNeeded",
+         mail_plugins/virtual -> Settled",
     );
 }
 
 #[test]
 fn the_most_important_findings_come_first() {
     let report = report(&[DOVECOT_2_3, POSTFIX].concat());
-    let needed = report
-        .findings
-        .iter()
-        .take_while(|it| it.verdict != Verdict::NotNeeded);
+    let needed = report.findings.iter().take_while(|it| !it.nothing_to_do);
     let mut topics: Vec<Topic> = needed.map(|it| it.topic).collect();
     topics.dedup();
     assert_eq!(
@@ -304,13 +311,16 @@ fn other_input_is_refused() {
 #[test]
 fn every_name_of_the_stock_configurations_is_known() {
     let mut count = 0;
-    for paragraph in include_str!("stock.txt").split("\n\n").skip(1) {
+    for paragraph in include_str!("../stock.txt").split("\n\n").skip(1) {
         let lines = paragraph.lines().filter(|it| !it.starts_with('#'));
         let mut names = lines.flat_map(str::split_whitespace);
         let kind = names.next();
         for name in names {
             let input = match kind {
                 Some("postfix") => format!("biff = no\n{name} = permit"),
+                Some("variables") => {
+                    format!("smtpd_sender_restrictions = ${name}\n{name} = permit")
+                }
                 Some("restrictions") => {
                     format!("smtpd_client_restrictions = {name} a.example=127.0.0.2 ")
                 }
@@ -337,7 +347,7 @@ fn every_name_of_the_stock_configurations_is_known() {
 
 #[test]
 fn a_key_is_suggested_once() {
-    let postfix = "smtpd_tls_cert_file = /a.pem\nsmtpd_tls_key_file = /a.key\n";
+    let postfix = &format!("{BASE}smtpd_tls_cert_file = /a.pem\nsmtpd_tls_key_file = /a.key\n");
     for (certificate, decisions) in [("/a.pem", 0), ("/b.pem", 1)] {
         let dovecot = format!("# 2.3.19: /etc/dovecot/dovecot.conf\nssl_cert = <{certificate}\n");
         let report = check(&[("dovecot", &dovecot), ("postfix", postfix)]).unwrap();
