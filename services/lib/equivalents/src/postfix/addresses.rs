@@ -252,12 +252,13 @@ pub(super) fn aliases(given: &Given<'_>) -> Option<Advice> {
         None if local.has_more => Some("DOMAIN".to_owned()),
         main => main.or(origin),
     };
+    let is_unknown = domain.as_deref() == Some("DOMAIN");
     let domain = domain
         .map(|it| format!(" --domain {it}"))
         .unwrap_or_default();
     let mut advice = Advice::same(
         "Run it once the accounts exist. The first entry for a name applies, and the import names each entry that it \
-         skips. A catch-all takes no mail for an account. See import-accounts.md.",
+         skips. A catch-all takes no mail for an account or another alias. See import-accounts.md.",
     );
     if !first.is_empty() && !second.is_empty() {
         advice.text.push_str(" Unlike in Postfix, an account's forwarding also applies to mail that comes through alias_maps.");
@@ -265,6 +266,7 @@ pub(super) fn aliases(given: &Given<'_>) -> Option<Advice> {
     Some(
         advice
             .but_if(files.contains(&"FILE"), "Export a database as CSV first. Regular expressions are not supported.")
+            .but_if(is_unknown, "DOMAIN is the domain of mydestination that has the accounts.")
             .but_if(is_apart, "Postfix sends a target without a domain to myorigin, which is not in mydestination. Give each such target its domain.")
             .run(&format!("alias import {}{domain}", files.join(" "))),
     )

@@ -214,6 +214,9 @@ impl<'a> Port<'a> {
             "reject_unauth_destination" | "defer_unauth_destination" => {
                 (has_recipient && case.is_remote).then_some(false)
             }
+            "reject_sender_login_mismatch" | "reject_authenticated_sender_login_mismatch" => {
+                (has_login && self.value("smtpd_sender_login_maps").is_empty()).then_some(false)
+            }
             "reject" | "defer" | "defer_if_permit" => Some(false),
             _ => None,
         };

@@ -117,6 +117,10 @@ fn a_submission_port_that_differs_needs_a_decision() {
             r#"smtpd_tls_auth_only -> Equivalent?; auth.plaintext = "always""#,
         ),
         (
+            "smtpd_sender_restrictions = reject_sender_login_mismatch",
+            "smtpd_sender_restrictions: reject_sender_login_mismatch -> NotSupported?",
+        ),
+        (
             "checks = permit; smtpd_client_restrictions = $checks; submission/inet/checks = reject",
             "submission/inet/checks -> NotSupported?",
         ),
