@@ -257,8 +257,8 @@ pub(super) fn aliases(given: &Given<'_>) -> Option<Advice> {
         .map(|it| format!(" --domain {it}"))
         .unwrap_or_default();
     let mut advice = Advice::same(
-        "Run it once the accounts exist. The first entry for a name applies, and the import names each entry that it \
-         skips. A catch-all takes no mail for an account or another alias. See import-accounts.md.",
+        "Run it once the accounts exist. The first entry for a name applies. The import names each entry that it \
+         skips, and then exits with 1. A catch-all takes no mail for an account or another alias. See import-accounts.md.",
     );
     if !first.is_empty() && !second.is_empty() {
         advice.text.push_str(" Unlike in Postfix, an account's forwarding also applies to mail that comes through alias_maps.");
@@ -277,14 +277,15 @@ pub(super) fn tags(given: &Given<'_>) -> Option<Advice> {
     let kinds = words(&given.value);
     let passes_on = (kinds.contains(&"virtual") && given.other("virtual_alias_maps").is_some())
         || (kinds.contains(&"alias") && !local_aliases(given.site).is_empty());
-    Some(match passes_on && given.other("recipient_delimiter").is_some() {
-        true => Advice::lacking(
-            "An alias passes no tag on. If jobs@ leads to pat@, mail for jobs+cook@ reaches pat+cook@ in Postfix, and \
+    Some(
+        match passes_on && given.other("recipient_delimiter").is_some() {
+            true => Advice::same(
+                "An alias passes no tag on. If jobs@ leads to pat@, mail for jobs+cook@ reaches pat+cook@ in Postfix, and \
              pat@ in Postino. Where a target sorts by tag, add an alias for each tag.",
-        )
-        .run("alias add ADDRESS ADDRESS"),
-        false => Advice::settled("No alias passes a tag on, as in Postino."),
-    })
+            ),
+            false => Advice::settled("No alias passes a tag on, as in Postino."),
+        },
+    )
 }
 
 pub(crate) fn delimiters(given: &Given<'_>) -> Option<Advice> {

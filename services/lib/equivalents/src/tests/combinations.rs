@@ -261,12 +261,12 @@ fn the_commands_are_complete_and_in_order() {
 }
 
 #[test]
-fn addresses_that_would_resolve_differently_need_a_decision() {
+fn addresses_that_would_resolve_differently_are_named() {
     let domain = "virtual_mailbox_domains = example.org; virtual_mailbox_maps = hash:/users";
     for (input, expected) in [
         (
             "virtual_alias_maps = hash:/a",
-            "propagate_unmatched_extensions -> NotSupported?; postino alias add ADDRESS ADDRESS",
+            "propagate_unmatched_extensions -> Equivalent",
         ),
         (
             "recipient_delimiter =",
