@@ -10,7 +10,7 @@ case ${CARGO_CRATE_NAME:-} in
         postino_dav | postino_groupware | postino_itip | postino_jmap* | postino_managesieve | postino_milter | \
         postino_oauth | postino_report | postino_roster | postino_rspamd | postino_sendmail | postino_tests | \
         postino_store_admin* | postino_store_archive | postino_store_collections | postino_store_packs | \
-        postino_equivalents | postino_transfer | postino_web*)
+        postino_equivalents | postino_planner | postino_transfer | postino_web*)
         [ -e "$profile" ] || set -- "$@" -C opt-level=0
         exec "$@"
         ;;

@@ -16,6 +16,7 @@ pub mod delay;
 mod destination;
 pub mod directory;
 mod dkim;
+mod domain_limits;
 mod edited;
 mod email;
 mod fairness;

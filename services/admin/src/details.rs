@@ -3,15 +3,13 @@
 use std::time::Duration;
 
 use postino_client::AdminClient;
-use postino_proto::admin::v1::{
-    AdministratorEntry, FindNamesRequest, FoundDomain, ListAdministratorsRequest, ListGroupsRequest,
-};
+use postino_proto::admin::v1::{AdministratorEntry, FindNamesRequest, ListGroupsRequest};
 use postino_proto::store::v1::{LookupRequest, LookupResponse};
 use postino_types::Domain;
 use serde_json::Value;
 
 use crate::target::{ANSWER, Target, patiently};
-use crate::{AdminError, output, pages};
+use crate::{AdminError, output};
 
 /// The wait for one optional part. A shard without a leader must not hide the other parts.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -58,8 +56,7 @@ pub(crate) async fn groups(
     }
 }
 
-/// The grant of a folded address, or the administrators of a domain. A store that has not
-/// indexed the aliases yet returns all.
+/// The grant of a folded address, or the administrators of a domain.
 pub(crate) async fn administrators(
     admin: &AdminClient,
     name: &str,
@@ -72,12 +69,7 @@ pub(crate) async fn administrators(
         true => request.addresses.push(name.to_owned()),
         false => request.domains.push(name.to_owned()),
     }
-    match admin.find_names(request).await {
-        Err(error) if error.is_unknown_method() => {}
-        found => return Ok(found?.administrators),
-    }
-    let listed = admin.list_administrators(ListAdministratorsRequest {});
-    Ok(listed.await?.administrators)
+    Ok(admin.find_names(request).await?.administrators)
 }
 
 /// The domain that a folded domain is an alias of, or else nothing, and its own domain aliases.
@@ -89,19 +81,8 @@ pub(crate) async fn domain_aliases(
         domains: vec![domain.to_owned()],
         ..FindNamesRequest::default()
     };
-    let mut found = FoundDomain::default();
-    match admin.find_names(request).await {
-        Err(error) if error.is_unknown_method() => {
-            for alias in pages::domain_aliases(admin).await? {
-                if alias.domain == domain {
-                    found.alias_of = alias.target;
-                } else if alias.target == domain {
-                    found.aliases.push(alias.domain);
-                }
-            }
-        }
-        response => found = response?.domains.pop().unwrap_or_default(),
-    }
+    let mut found = admin.find_names(request).await?;
+    let found = found.domains.pop().unwrap_or_default();
     Ok((found.alias_of, found.aliases))
 }
 

@@ -115,6 +115,13 @@ impl Affected {
         affected
     }
 
+    /// Leaves out the aliases that are removed too.
+    pub(crate) fn ignore_aliases(&mut self, is_removed: impl Fn(&str) -> bool) {
+        if let Ok(aliases) = &mut self.aliases {
+            aliases.retain(|it| !is_removed(it));
+        }
+    }
+
     /// The problems of the rules, aliases and groups, once the address is removed.
     pub(crate) async fn problems(self, admin: &AdminClient) -> Vec<String> {
         let mut warnings = rule::problems(admin, self.rule_scopes).await;

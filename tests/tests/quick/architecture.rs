@@ -314,7 +314,7 @@ fn dependencies_point_one_way() -> Result<()> {
         | "postino-report" | "postino-sieve" => 2,
         "postino-jmap" | "postino-jmap-email" => 2,
         "postino-credential" | "postino-oauth" | "postino-seal" | "postino-bucket" => 2,
-        "postino-roster" | "postino-classifier" | "postino-learning" => 2,
+        "postino-roster" | "postino-planner" | "postino-classifier" | "postino-learning" => 2,
         "postino-calendar" | "postino-contacts" | "postino-dav" | "postino-itip" => 2,
         "postino-groupware" | "postino-rules" | "postino-equivalents" => 2,
         "postino-command" | "postino-outlook" => 4,

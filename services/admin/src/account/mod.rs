@@ -41,7 +41,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::target::Target;
-use crate::{AdminError, output, provision};
+use crate::{AdminError, output};
 
 pub use command::Action;
 
@@ -133,7 +133,7 @@ async fn set_quota(
     };
     admin.set_quota(request).await?;
     let bytes = size.get();
-    let sentence = format!("{address}: {}", provision::Quota { bytes, messages });
+    let sentence = format!("{address}: {}", postino_roster::Quota { bytes, messages });
     let result = json!({ "address": address, "quota_size": size, "quota_messages": messages });
     output::done(json, &sentence, &result);
     Ok(())

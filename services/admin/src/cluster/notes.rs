@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use postino_planner::some_of;
 use postino_proto::cluster::v1::body_storage::Layout;
 use postino_proto::cluster::v1::{
     BodyStorage, CertificateExpiry, NodeOverview, Overview, SettingDifference, SettingReaders,
@@ -13,7 +14,6 @@ use serde_json::{Value, json};
 
 use super::node_health::name;
 use crate::output;
-use crate::served::some_of;
 
 /// The notes on all stores and processes.
 pub(super) fn of_cluster(overview: &Overview, now_ms: u64) -> Vec<String> {

@@ -1,25 +1,23 @@
 //! `postino apply`: makes the system match a file, and deletes nothing.
 
-mod groups;
 mod keys;
 
-use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use postino_client::AdminClient;
-use postino_client::credential::GivenPassword;
-use postino_proto::login::removed_warning;
-use postino_roster::{Quota, account_address, alias_address};
+use postino_planner::{
+    Change, Inventory, Memberships, Outcome, Password, Planner, Refusal, Report, Source, Step, key,
+};
+use postino_proto::admin::v1::{GetGroupRequest, GetGroupResponse};
+use postino_roster::alias_address;
 use postino_types::{Domain, EmailAddress};
 use toml::Spanned;
 
-use super::alias_plan::is_localhost;
-use super::change::{self, Change, Profile, Step};
-use super::inventory::{Inventory, key};
-use super::manifest::{Account, Alias, Manifest, display_name};
-use super::report::{Outcome, Report};
-use super::{gone_targets, rules};
+use super::change::Writer;
+use super::load::Loader;
+use super::manifest::{Account, Alias, Group, Manifest, display_name};
+use super::rules;
 use crate::AdminError;
 use crate::account::limits;
 use crate::target::Target;
@@ -49,271 +47,168 @@ pub async fn apply(arguments: ApplyArgs) -> Result<(), AdminError> {
         yes,
         target,
     } = arguments;
-    let mut report = Report::new("entries", dry_run);
     let text = postino_roster::decode(&super::read(&file)?);
     let text = text.map_err(|problem| super::unreadable(&file, &problem))?;
     let invalid = |why: String| AdminError::Input(format!("{}: {why}", file.display()));
     let manifest = Manifest::parse(&text).map_err(invalid)?;
-    let admin = target.admin()?;
-    let inventory = manifest.inventory(&target).await?;
-    let mut planner = Planner {
-        inventory: &inventory,
+    let (admin, has_accounts, mut inventory) = (&target.admin()?, true, Inventory::default());
+    let loader = Loader {
+        admin,
+        has_accounts,
+    };
+    loader.names(&mut inventory, manifest.names()).await?;
+    let mut plan = Plan {
+        admin,
         directory: file.parent().unwrap_or(Path::new("")),
-        declared: HashSet::new(),
+        line_ends: text.match_indices('\n').map(|(at, _)| at).collect(),
+        planner: Planner::new(Source::Manifest, inventory),
+        steps: Vec::new(),
+        report: Report::new("entries", dry_run),
     };
-    let ends: Vec<usize> = text.match_indices('\n').map(|(at, _)| at).collect();
-    let line_at = |offset: usize| ends.partition_point(|end| *end < offset) as u64 + 1;
-    let line = |value: &Spanned<String>| line_at(value.span().start);
-    let mut planned = Vec::new();
-    for domain in &manifest.domains {
-        planned.push((line(domain), planner.domain(line(domain), domain.get_ref())));
-    }
-    let split = manifest.split_domains.iter().map(|it| (it, Change::Split));
-    let send_only = manifest
-        .send_only_domains
-        .iter()
-        .map(|it| (it, Change::SendOnly));
-    for (domain, change) in split.chain(send_only) {
-        let step = planner
-            .elsewhere(line(domain), domain.get_ref(), change, &target)
-            .await?;
-        planned.push((line(domain), step));
-    }
-    for entry in &manifest.dkim_keys {
-        let line = line(&entry.domain);
-        let step = planner.dkim_key(line, entry, &admin, &mut report).await?;
-        planned.extend(step.map(|step| (line, step)));
-    }
-    for account in &manifest.accounts {
-        let line = line(&account.address);
-        // Only a warning, since each `helm upgrade` runs this. The account does not count as declared, so the
-        // aliases, groups and rules that name it do not pass to the address's next holder.
-        if inventory.removed.contains(&key(account.address.get_ref())) {
-            report.warn(line, removed_warning(account.address.get_ref()));
-            continue;
-        }
-        planned.push((line, planner.account(line, account)));
-        planned.extend(planner.name(line, account).map(|step| (line, Ok(step))));
-        planned.extend(
-            planner
-                .limits(line, account)
-                .transpose()
-                .map(|step| (line, step)),
-        );
-    }
-    for alias in &manifest.aliases {
-        let line = line(&alias.address);
-        planned.push((line, planner.alias(line, alias)));
-    }
-    let mut stored_groups = Vec::new();
-    for group in &manifest.groups {
-        let (line, old) = (
-            line(&group.address),
-            planner.stored_group(group, &admin).await?,
-        );
-        planned.push((line, planner.group(line, group, &old)));
-        stored_groups.push((line, group, old));
-    }
-    let directory = groups::Directory::new(&planner, planned.iter().flat_map(|(_, step)| step));
-    for (line, group, old) in stored_groups {
-        let step = directory.membership(line, group, &old, &mut report);
-        planned.extend(step.transpose().map(|step| (line, step)));
-    }
-    let (mut steps, mut errors) = (Vec::new(), String::new());
-    for (line, step) in planned {
-        match step {
-            Ok(step) => steps.push(step),
-            Err(why) => errors += &format!("\nline {line}: {why}"),
-        }
-    }
-    if manifest.generate_dkim_keys {
-        let generated = keys::generated(&admin, &steps, &mut report).await;
-        steps.extend(generated);
-    }
-    let added = steps.iter().filter(|step| step.outcome == Outcome::Added);
-    let added = added.filter(|step| !matches!(step.change, Change::ImportKey(_)));
-    let context = rules::Context {
-        directory: planner.directory,
-        declared: &planner.declared,
-        added: added.map(|step| key(&step.name)).collect(),
-    };
-    let tables = manifest.rules.iter();
-    let tables = Vec::from_iter(tables.map(|it| (line_at(it.span().start), it.get_ref().clone())));
-    let rules = rules::Plan::new(&admin, tables, context, &mut report).await?;
-    for (line, why) in &rules.errors {
-        errors += &format!("\nline {line}: {why}");
-    }
-    if !errors.is_empty() {
+    plan.entries(&manifest).await?;
+    let rules = plan.rules(&manifest).await?;
+    let (planner, mut steps, mut report) = (plan.planner, plan.steps, plan.report);
+    if !report.invalid.is_empty() {
+        report.sort();
+        let errors = report.invalid.iter();
+        let errors =
+            String::from_iter(errors.map(|it| format!("\nline {}: {}", it.line, it.reason)));
         return Err(invalid(format!("nothing was changed{errors}")));
     }
     if !dry_run && !yes && crate::confirmation::is_interactive(&target) {
         rules.confirm()?;
     }
-    for step in &mut steps {
-        planner.warn_of_unknown_targets(step, &mut report);
-        gone_targets::keep(step, &inventory, &planner.declared, &mut report);
-        narrow_update(&admin, step).await?;
-    }
-    change::carry_out(&admin, steps, &mut report).await?;
-    rules.carry_out(&admin, &mut report).await;
-    report.print(target.json)
+    planner.warn_of_unknown_targets(&steps, &mut report);
+    planner.keep_gone_targets(&mut steps, &mut report);
+    let writer = Writer::new(admin, steps.len()).await?;
+    writer.carry_out(steps, &mut report).await;
+    drop(writer);
+    rules.carry_out(admin, &mut report).await;
+    super::print(report, target.json)
 }
 
-struct Planner<'a> {
-    inventory: &'a Inventory,
+/// Reads the entries of a file, and collects the planner's steps for them.
+struct Plan<'a> {
+    admin: &'a AdminClient,
     /// Of the file.
     directory: &'a Path,
-    /// The domains and address keys of the entries so far.
-    declared: HashSet<String>,
+    /// Their byte offsets.
+    line_ends: Vec<usize>,
+    planner: Planner,
+    steps: Vec<Step>,
+    report: Report,
 }
 
-impl Planner<'_> {
-    fn declare(&mut self, name: &str) -> Result<(), String> {
-        match self.declared.insert(key(name)) {
-            true => Ok(()),
-            false => Err(format!("{name} is declared twice")),
+impl Plan<'_> {
+    fn line<T>(&self, value: &Spanned<T>) -> u64 {
+        let offset = value.span().start;
+        self.line_ends.partition_point(|end| *end < offset) as u64 + 1
+    }
+
+    fn push(&mut self, line: u64, step: Result<Step, Refusal>) {
+        match step {
+            Ok(step) => self.steps.push(step),
+            Err(refusal) => self.planner.refuse(line, refusal, &mut self.report),
         }
     }
 
-    fn require_domain(&self, domain: &Domain) -> Result<(), String> {
-        match self.inventory.hosts(domain) || self.declared.contains(domain.as_str()) {
-            true => Ok(()),
-            false => Err(format!(
-                "the domain {domain} is not hosted; add it to domains"
-            )),
+    async fn entries(&mut self, manifest: &Manifest) -> Result<(), AdminError> {
+        for text in &manifest.domains {
+            let step = self.domain(text);
+            self.push(self.line(text), step);
         }
-    }
-
-    fn domain(&mut self, line: u64, text: &str) -> Result<Step, String> {
-        let domain = text
-            .parse::<Domain>()
-            .map_err(|error| format!("{text}: {error}"))?;
-        self.declare(domain.as_str())?;
-        Ok(Step::domain(line, domain.to_string(), self.inventory))
-    }
-
-    /// Makes a domain split or send-only, as `change` says. The inner error is the entry's.
-    async fn elsewhere(
-        &self,
-        line: u64,
-        text: &str,
-        change: Change,
-        target: &Target,
-    ) -> Result<Result<Step, String>, AdminError> {
-        let domain = match text.parse::<Domain>() {
-            Ok(domain) => domain,
-            Err(error) => return Ok(Err(format!("{text}: {error}"))),
-        };
-        let found = crate::details::lookup(target, format!("@{domain}")).await?;
-        let (is_on, subject) = match change {
-            Change::SendOnly => (found.send_only, "send-only"),
-            _ => (
-                crate::split::is_on(&found, domain.as_str()),
-                "split delivery",
-            ),
-        };
-        Ok(self.require_domain(&domain).map(|()| Step {
-            line,
-            name: domain.to_string(),
-            change,
-            outcome: match is_on {
-                true => Outcome::Unchanged,
-                false => Outcome::Changed,
-            },
-            subject: format!("{subject} for {domain}"),
-        }))
-    }
-
-    fn account(&mut self, line: u64, account: &Account) -> Result<Step, String> {
-        let address = account_address(account.address.get_ref())?;
-        let name = address.to_string();
-        self.require_domain(address.domain())?;
-        self.declare(&name)?;
-        account.check_source()?;
-        if self.inventory.aliases.contains_key(&key(&name)) {
-            return Err(format!(
-                "{name} is an alias; postino alias remove removes it"
-            ));
+        for text in &manifest.split_domains {
+            self.push(self.line(text), self.elsewhere(text, Change::Split));
         }
-        let bytes = account.quota()?;
-        let shown = display_name(account.name.as_deref())?.unwrap_or_default();
-        let Some(old) = self.inventory.accounts.get(&key(&name)) else {
-            let quota = bytes.map(|bytes| Quota { bytes, messages: 0 });
-            return Ok(Step::account(
-                line,
-                name,
-                Profile::user(account.password(self.directory)?, shown),
-                quota,
-                false,
-            ));
+        for text in &manifest.send_only_domains {
+            self.push(self.line(text), self.elsewhere(text, Change::SendOnly));
+        }
+        for entry in &manifest.dkim_keys {
+            self.dkim_key(entry).await?;
+        }
+        for entry in &manifest.accounts {
+            self.account(entry).await?;
+        }
+        for entry in &manifest.aliases {
+            let step = self.alias(entry);
+            self.push(self.line(&entry.address), step);
+        }
+        self.groups(&manifest.groups).await?;
+        if manifest.generate_dkim_keys {
+            let generated = keys::generated(self.admin, &self.steps, &mut self.report).await;
+            self.steps.extend(generated);
+        }
+        Ok(())
+    }
+
+    fn domain(&mut self, text: &Spanned<String>) -> Result<Step, Refusal> {
+        let (line, name) = (self.line(text), domain_name(text.get_ref())?);
+        self.planner.declare(&name)?;
+        Ok(self.planner.domain(line, name))
+    }
+
+    /// Makes a domain split or send-only, as `change` says.
+    fn elsewhere(&self, text: &Spanned<String>, change: Change) -> Result<Step, Refusal> {
+        let name = domain_name(text.get_ref())?;
+        self.planner.require_domain(&name)?;
+        let (domains, subject) = match change {
+            Change::SendOnly => (&self.planner.inventory.send_only, "send-only"),
+            _ => (&self.planner.inventory.split, "split delivery"),
         };
-        let password = account
-            .update_password
-            .then(|| account.password(self.directory));
-        let bytes = bytes.filter(|bytes| *bytes != old.quota_octets);
-        let change = Change::Update {
-            password: password.transpose()?,
-            quota: bytes.map(|bytes| Quota {
-                bytes,
-                messages: old.quota_messages,
-            }),
-        };
-        let subject = format!("account {name}");
         Ok(Step {
-            line,
-            name,
+            line: self.line(text),
             change,
-            outcome: Outcome::Unchanged,
-            subject,
+            outcome: Outcome::changed_if(!domains.contains(&name)),
+            subject: format!("{subject} for {name}"),
+            name,
         })
     }
 
-    /// `None` unless an existing account's name differs. The account's own step reports an invalid one.
-    fn name(&self, line: u64, account: &Account) -> Option<Step> {
-        let old = self
-            .inventory
-            .accounts
-            .get(&key(account.address.get_ref()))?;
-        let name = display_name(account.name.as_deref()).ok()??;
-        (name != old.name).then(|| Step::name(line, old.address.clone(), name))
-    }
-
-    /// `None` if the entry declares no limit.
-    fn limits(&self, line: u64, account: &Account) -> Result<Option<Step>, String> {
-        let [hourly, daily] = account.limits()?;
-        // The account's own step reports an invalid address.
-        let (Some(_), Ok(address)) = (hourly.or(daily), account_address(account.address.get_ref()))
-        else {
-            return Ok(None);
-        };
-        let name = address.to_string();
-        let old = self.inventory.accounts.get(&key(&name));
-        let old = old.and_then(|it| it.sending_limit).unwrap_or_default();
-        let limit = limits::changed(old, hourly, daily);
-        Ok(Some(Step {
-            line,
-            subject: format!("limits of {name}: {}", limits::phrase(limit)),
-            name,
-            change: Change::Limits(limit),
-            outcome: if limit == old {
-                Outcome::Unchanged
-            } else {
-                Outcome::Changed
-            },
-        }))
-    }
-
-    fn alias(&mut self, line: u64, alias: &Alias) -> Result<Step, String> {
-        let (name, domain) = alias_address(alias.address.get_ref())?;
-        self.require_domain(&domain)?;
-        self.declare(&name)?;
-        if self.inventory.accounts.contains_key(&key(&name)) {
-            return Err(format!(
-                "{name} is an account; postino account forward set forwards its mail"
-            ));
+    async fn account(&mut self, entry: &Account) -> Result<(), AdminError> {
+        let (line, inventory) = (self.line(&entry.address), &self.planner.inventory);
+        let (wanted, [hourly, daily]) =
+            match (entry.wanted(self.directory, inventory), entry.limits()) {
+                (Ok(wanted), Ok(limits)) => (wanted, limits),
+                (Err(why), _) | (_, Err(why)) => {
+                    self.report.reject(line, why);
+                    // The entries that name the account have no fault of their own.
+                    self.planner.declare(entry.address.get_ref()).ok();
+                    return Ok(());
+                }
+            };
+        let name = wanted.address.to_string();
+        let old = inventory.entries.get(&wanted.address.folded());
+        let old_limit = old.and_then(|it| it.sending_limit).unwrap_or_default();
+        let mut password = None;
+        if let Some(given) = wanted.password.clone().filter(|_| old.is_some()) {
+            let stored = self.admin.password_hash(&name).await?;
+            let compared = postino_task::blocking(move || Password::compare(&given, &stored)).await;
+            password = Some(compared.map_err(|error| AdminError::Input(error.to_string()))?);
         }
+        let mut steps = self
+            .planner
+            .account(line, wanted, password, &mut self.report);
+        if !steps.is_empty() && hourly.or(daily).is_some() {
+            let limit = limits::changed(old_limit, hourly, daily);
+            steps.push(Step {
+                line,
+                subject: format!("limits of {name}: {}", limits::phrase(limit)),
+                name,
+                change: Change::Limits(limit),
+                outcome: Outcome::changed_if(limit != old_limit),
+            });
+        }
+        self.steps.append(&mut steps);
+        Ok(())
+    }
+
+    fn alias(&mut self, entry: &Alias) -> Result<Step, Refusal> {
+        let (line, (name, _)) = (
+            self.line(&entry.address),
+            alias_address(entry.address.get_ref())?,
+        );
         let mut targets = Vec::new();
-        for text in &alias.targets {
+        for text in &entry.targets {
             let target = text.parse::<EmailAddress>();
             targets.push(
                 target
@@ -321,68 +216,69 @@ impl Planner<'_> {
                     .to_string(),
             );
         }
-        match targets.iter().all(|target| key(target) == key(&name)) {
-            true => Err(format!("{name} needs a target other than itself")),
-            false => Ok(Step::alias(line, name, targets, self.inventory)),
-        }
+        self.planner.alias(line, name, targets)
     }
 
-    /// Only a warning: the account may be created later, by other means.
-    fn warn_of_unknown_targets(&self, step: &Step, report: &mut Report) {
-        let Change::Alias { targets } = &step.change else {
-            return;
-        };
-        for target in targets
-            .iter()
-            .filter_map(|text| text.parse::<EmailAddress>().ok())
-        {
-            let Inventory {
-                accounts,
-                aliases,
-                domain_aliases,
-                groups,
-                ..
-            } = self.inventory;
-            let exists = |key: String| {
-                self.declared.contains(&key)
-                    || accounts.contains_key(&key)
-                    || aliases.contains_key(&key)
-                    || groups.contains(&key)
-            };
-            let is_known = exists(target.folded())
-                || target.without_tag().is_some_and(|it| exists(it.folded()))
-                || domain_aliases.contains_key(target.domain().as_str());
-            let is_hosted = self.require_domain(target.domain()).is_ok();
-            if !is_known && (is_hosted || is_localhost(target.domain())) {
-                report.warn(
-                    step.line,
-                    format!("target {target}: no such account or alias"),
-                );
+    async fn groups(&mut self, entries: &[Group]) -> Result<(), AdminError> {
+        let mut stored = Vec::new();
+        for entry in entries {
+            let (line, old) = (self.line(&entry.address), self.stored_group(entry).await?);
+            let name = display_name(entry.name.as_deref()).map_err(Refusal::from);
+            let address = entry.address.get_ref().as_str();
+            let step = name.and_then(|name| self.planner.group(line, address, name, &old));
+            self.push(line, step);
+            stored.push(((line, address), entry, old));
+        }
+        let memberships = Memberships::new(&self.planner, &self.steps);
+        for (place, entry, old) in stored {
+            let lists = (entry.members.as_deref(), entry.senders.as_deref());
+            match memberships.plan(place, lists, &old, &mut self.report) {
+                Ok(step) => self.steps.extend(step),
+                Err(why) => self.report.reject(place.0, why),
             }
         }
+        Ok(())
+    }
+
+    /// The stored group, with all its members if the entry declares any. Empty for a new group.
+    async fn stored_group(&self, entry: &Group) -> Result<GetGroupResponse, AdminError> {
+        let mut request = GetGroupRequest {
+            address: key(entry.address.get_ref()),
+            ..GetGroupRequest::default()
+        };
+        if !self.planner.inventory.groups.contains(&request.address) {
+            return Ok(GetGroupResponse::default());
+        }
+        let mut all = self.admin.get_group(request.clone()).await?;
+        request.after = all.next.clone();
+        while entry.members.is_some() && !request.after.is_empty() {
+            let page = self.admin.get_group(request.clone()).await?;
+            all.members.extend(page.members);
+            request.after = page.next;
+        }
+        Ok(all)
+    }
+
+    async fn rules(&mut self, manifest: &Manifest) -> Result<rules::Plan, AdminError> {
+        let added = self
+            .steps
+            .iter()
+            .filter(|step| step.outcome == Outcome::Added);
+        let added = added.filter(|step| !matches!(step.change, Change::ImportKey(_)));
+        let context = rules::Context {
+            directory: self.directory,
+            declared: self.planner.declared(),
+            added: added.map(|step| key(&step.name)).collect(),
+        };
+        let tables = manifest.rules.iter();
+        let tables = Vec::from_iter(tables.map(|it| (self.line(it), it.get_ref().clone())));
+        rules::Plan::new(self.admin, tables, context, &mut self.report).await
     }
 }
 
-/// Drops a password that the account has already, and names the changes that remain.
-async fn narrow_update(admin: &AdminClient, step: &mut Step) -> Result<(), AdminError> {
-    let Change::Update { password, quota } = &mut step.change else {
-        return Ok(());
-    };
-    if let Some(wanted) = password.take() {
-        let stored = admin.password_hash(&step.name).await?;
-        let differs = move |wanted: &GivenPassword| !wanted.matches(&stored);
-        let compared = postino_task::blocking(move || Some(wanted).filter(differs));
-        *password = compared
-            .await
-            .map_err(|error| AdminError::Input(error.to_string()))?;
-    }
-    if password.is_some() {
-        step.subject += ", new password";
-        step.outcome = Outcome::Changed;
-    }
-    if let Some(quota) = quota {
-        step.subject += &format!(", {quota}");
-        step.outcome = Outcome::Changed;
-    }
-    Ok(())
+fn domain_name(text: &str) -> Result<String, String> {
+    let domain = text.parse::<Domain>();
+    Ok(domain
+        .map_err(|error| format!("{text}: {error}"))?
+        .to_string())
 }

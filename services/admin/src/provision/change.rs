@@ -1,271 +1,100 @@
-//! Planned changes, and the calls that carry them out.
+//! The calls that carry out planned steps.
 
+mod account;
 mod bulk;
-mod login;
-mod profile;
 
 use futures::StreamExt as _;
-use postino_client::credential::{GivenPassword, Params};
+use postino_client::credential::Params;
 use postino_client::{AdminClient, CallError};
+use postino_planner::{Change, Outcome, Report, Step};
 use postino_proto::admin::v1::{
-    AddAliasRequest, AddDomainAliasRequest, AddDomainRequest, AddressMapping, ChangeAliasRequest,
-    ChangeGroupRequest, ImportDkimKeyRequest, RemoveAliasRequest, SetAccountNameRequest,
-    SetDisabledRequest, SetForwardRequest, SetPasswordRequest, SetQuotaRequest,
+    AddAliasRequest, AddDomainAliasRequest, AddDomainRequest, ChangeAliasRequest,
+    ChangeGroupRequest, RemoveAliasRequest, SetAccountNameRequest, SetForwardRequest,
 };
 use postino_proto::admin::v1::{SetSendOnlyRequest, SetSplitRequest};
 use postino_proto::groups::MAX_CHANGES;
-use postino_proto::store::v1::{Credential, SendingLimit};
-use postino_roster::Quota;
 use tokio::sync::Semaphore;
 
-use super::inventory::{Inventory, key, same_targets};
-use super::report::{Outcome, Report};
 use crate::account::{limits, password};
 use crate::domain::dkim;
 use crate::progress::{Progress, Unit};
 use crate::{AdminError, is_new};
-pub(super) use login::{Login, Origin};
-pub(super) use profile::Profile;
 
 /// Steps in flight. Many calls spend a second waiting for caches to expire.
 const STEPS_AT_ONCE: usize = 256;
 /// Passwords that are hashed and stored at once: a hash takes a core.
 const HASHES_AT_ONCE: usize = 8;
 
-/// A change of one domain or address.
-#[derive(Debug)]
-pub(super) enum Change {
-    Domain,
-    /// Turns split delivery on.
-    Split,
-    /// Makes a domain send-only.
-    SendOnly,
-    ImportKey(ImportDkimKeyRequest),
-    GenerateKey,
-    DomainAlias {
-        target: String,
-    },
-    Account {
-        profile: Profile,
-        quota: Option<Quota>,
-        disabled: bool,
-    },
-    /// Of an existing account.
-    Update {
-        password: Option<GivenPassword>,
-        quota: Option<Quota>,
-    },
-    Login(Login),
-    /// Of an account.
-    Limits(SendingLimit),
-    /// The display name of an existing account.
-    Name(String),
-    /// Adds an empty group, or sets the display name of an existing one.
-    Group {
-        name: Option<String>,
-    },
-    /// A group's members and senders.
-    Membership(ChangeGroupRequest),
-    Alias {
-        targets: Vec<String>,
-    },
-    RemoveAlias,
-    /// Of an alias that keeps gone targets.
-    Members {
-        add: Vec<String>,
-        remove: Vec<String>,
-    },
-    /// No target ends the forwarding.
-    Forward {
-        targets: Vec<String>,
-        no_copy: bool,
-    },
-}
-
-/// A change, and how it is reported.
-#[derive(Debug)]
-pub(super) struct Step {
-    pub(super) line: u64,
-    /// The domain or address.
-    pub(super) name: String,
-    pub(super) change: Change,
-    /// A step that is `Unchanged` is only reported.
-    pub(super) outcome: Outcome,
-    pub(super) subject: String,
-}
-
-impl Step {
-    /// Adds a domain unless it is hosted.
-    pub(super) fn domain(line: u64, name: String, inventory: &Inventory) -> Self {
-        let outcome = match inventory.domains.contains(&name) {
-            true => Outcome::Unchanged,
-            false => Outcome::Added,
-        };
-        let subject = format!("domain {name}");
-        Self {
-            line,
-            name,
-            change: Change::Domain,
-            outcome,
-            subject,
-        }
-    }
-
-    /// Adds an alias, or replaces its targets if they differ.
-    pub(super) fn alias(
-        line: u64,
-        name: String,
-        targets: Vec<String>,
-        inventory: &Inventory,
-    ) -> Self {
-        let mut subject = format!("alias {name} -> {}", targets.join(", "));
-        let outcome = match inventory.aliases.get(&key(&name)) {
-            None => Outcome::Added,
-            Some(old) if same_targets(old, &targets) => Outcome::Unchanged,
-            Some(old) => {
-                subject += &format!(" (was {})", old.join(", "));
-                Outcome::Changed
-            }
-        };
-        Self {
-            line,
-            name,
-            change: Change::Alias { targets },
-            outcome,
-            subject,
-        }
-    }
-
-    /// Adds an account.
-    pub(super) fn account(
-        line: u64,
-        name: String,
-        profile: Profile,
-        quota: Option<Quota>,
-        disabled: bool,
-    ) -> Self {
-        let mut subject = profile.subject(&name);
-        if let Some(quota) = quota {
-            subject += &format!(", {quota}");
-        }
-        if disabled {
-            subject += ", disabled";
-        }
-        let change = Change::Account {
-            profile,
-            quota,
-            disabled,
-        };
-        Self {
-            line,
-            name,
-            change,
-            outcome: Outcome::Added,
-            subject,
-        }
-    }
-
-    /// Gives an existing account another display name.
-    pub(super) fn name(line: u64, address: String, name: String) -> Self {
-        Self {
-            line,
-            subject: format!("name of {address} to \"{name}\""),
-            name: address,
-            change: Change::Name(name),
-            outcome: Outcome::Changed,
-        }
-    }
-
-    /// Removes an alias, or ends an account's forwarding.
-    pub(super) fn removal(line: u64, old: &AddressMapping) -> Self {
-        let (kind, change) = match old.account {
-            true => (
-                "forwarding",
-                Change::Forward {
-                    targets: Vec::new(),
-                    no_copy: false,
-                },
-            ),
-            false => ("alias", Change::RemoveAlias),
-        };
-        Self {
-            line,
-            name: old.address.clone(),
-            change,
-            outcome: Outcome::Removed,
-            subject: format!("{kind} {} -> {}", old.address, old.targets.join(", ")),
-        }
-    }
-
-    /// Steps of a later stage depend on those of an earlier one.
-    fn stage(&self) -> u8 {
-        match self.change {
-            // A removal sets aside the targets that lead to the alias, so it comes before they are written.
-            Change::Domain | Change::RemoveAlias => 0,
-            Change::Split | Change::SendOnly | Change::ImportKey(_) | Change::GenerateKey => 1,
-            Change::Account { .. }
-            | Change::Update { .. }
-            | Change::Login(_)
-            | Change::DomainAlias { .. }
-            | Change::Name(_)
-            | Change::Group { .. } => 2,
-            Change::Alias { .. }
-            | Change::Members { .. }
-            | Change::Forward { .. }
-            | Change::Membership(_)
-            | Change::Limits(_) => 3,
-        }
+/// Steps of a later stage depend on those of an earlier one.
+fn stage_of(change: &Change) -> u8 {
+    match change {
+        // A removal sets aside the targets that lead to the alias, so it comes before they are written.
+        Change::Domain | Change::RemoveAlias { .. } => 0,
+        Change::Split | Change::SendOnly | Change::ImportKey(_) | Change::GenerateKey => 1,
+        Change::Account(_)
+        | Change::Update(_)
+        | Change::DomainAlias(_)
+        | Change::Name(_)
+        | Change::Group(_) => 2,
+        Change::Alias(_)
+        | Change::Members { .. }
+        | Change::Forward { .. }
+        | Change::Membership(_)
+        | Change::Limits(_) => 3,
     }
 }
 
-/// Carries out the steps, unless it is a dry run, and records their results.
-pub(super) async fn carry_out(
-    admin: &AdminClient,
-    mut steps: Vec<Step>,
-    report: &mut Report,
-) -> Result<(), AdminError> {
-    let usual = postino_routing::RoutingConfig::default().alias_targets;
-    for step in &steps {
-        if let Change::Alias { targets } = &step.change
-            && targets.len() > usual
-        {
-            let (name, count) = (&step.name, targets.len());
-            let why = format!(
-                "{name} has {count} targets; its mail is refused unless routing.alias_targets \
-                 (default {usual}) is at least that"
-            );
-            report.warn(step.line, why);
-        }
-    }
-    let dry_run = report.dry_run;
-    for step in steps.extract_if(.., |step| dry_run || step.outcome == Outcome::Unchanged) {
-        report.record(step.line, step.outcome, step.subject);
-    }
-    if !steps.is_empty() {
-        let writer = Writer {
-            admin,
-            params: password::params(admin).await?,
-            hashing: Semaphore::new(HASHES_AT_ONCE),
-        };
-        writer.all(&steps, report).await;
-    }
-    Ok(())
-}
-
-struct Writer<'a> {
+/// Shows a progress bar until it is dropped.
+pub(super) struct Writer<'a> {
     admin: &'a AdminClient,
     params: Params,
     hashing: Semaphore,
+    pub(super) progress: Progress,
 }
 
-impl Writer<'_> {
+impl<'a> Writer<'a> {
+    /// For about `total` steps.
+    pub(super) async fn new(admin: &'a AdminClient, total: usize) -> Result<Self, AdminError> {
+        Ok(Self {
+            admin,
+            params: password::params(admin).await?,
+            hashing: Semaphore::new(HASHES_AT_ONCE),
+            progress: Progress::new(Unit::Steps, total as u64),
+        })
+    }
+
+    /// Carries out the steps, unless it is a dry run, and records their results.
+    pub(super) async fn carry_out(&self, mut steps: Vec<Step>, report: &mut Report) {
+        let usual = postino_routing::RoutingConfig::default().alias_targets;
+        for step in &steps {
+            if let Change::Alias(targets) = &step.change
+                && targets.len() > usual
+            {
+                let (name, count) = (&step.name, targets.len());
+                let why = format!(
+                    "{name} has {count} targets; its mail is refused unless routing.alias_targets \
+                     (default {usual}) is at least that"
+                );
+                report.warn(step.line, why);
+            }
+        }
+        let dry_run = report.dry_run;
+        for step in steps.extract_if(.., |step| dry_run || step.outcome == Outcome::Unchanged) {
+            report.record(step.line, step.outcome, step.subject);
+            self.progress.add(1);
+        }
+        self.all(&steps, report).await;
+    }
+
     /// Stops when the system becomes unreachable: each further step would wait for its timeout.
     async fn all(&self, steps: &[Step], report: &mut Report) {
-        let progress = Progress::new(Unit::Steps, steps.len() as u64);
-        report.unfinished = steps.len();
+        report.unfinished += steps.len();
         for stage in 0..=3 {
-            let steps = steps.iter().filter(|step| step.stage() == stage).collect();
-            let Some(steps) = self.in_bulk(steps, &progress, report).await else {
+            let steps = steps
+                .iter()
+                .filter(|step| stage_of(&step.change) == stage)
+                .collect();
+            let Some(steps) = self.in_bulk(steps, report).await else {
                 return;
             };
             let results = steps
@@ -274,7 +103,7 @@ impl Writer<'_> {
             let mut results = futures::stream::iter(results).buffer_unordered(STEPS_AT_ONCE);
             while let Some((step, result)) = results.next().await {
                 report.unfinished -= 1;
-                progress.add(1);
+                self.progress.add(1);
                 match result {
                     Ok(()) => report.record(step.line, step.outcome, step.subject.clone()),
                     Err(error) => {
@@ -326,7 +155,7 @@ impl Writer<'_> {
                     .set_account_name(SetAccountNameRequest { address, name })
                     .await?;
             }
-            Change::Group { name } => {
+            Change::Group(name) => {
                 let request = ChangeGroupRequest {
                     address,
                     name: name.clone(),
@@ -338,64 +167,31 @@ impl Writer<'_> {
                 };
             }
             Change::Membership(request) => self.change_group(request.clone()).await?,
-            Change::DomainAlias { target } => {
+            Change::DomainAlias(target) => {
                 let request = AddDomainAliasRequest {
                     domain: address,
                     target: target.clone(),
                 };
                 admin.add_domain_alias(request).await?;
             }
-            Change::Account {
-                profile,
-                quota,
-                disabled,
-            } => {
-                self.add_account(&address, profile).await?;
-                let disable = async {
-                    if *disabled {
-                        let request = SetDisabledRequest {
-                            address: address.clone(),
-                            disabled: true,
-                        };
-                        admin.set_disabled(request).await?;
-                    }
-                    Ok::<(), CallError>(())
-                };
-                let (disabled, limited) = tokio::join!(disable, self.set_quota(&address, *quota));
-                let partly = |what: &str, error: CallError| {
-                    AdminError::Input(format!("the account was added, but {what}: {error}"))
-                };
-                disabled.map_err(|error| partly("not disabled", error))?;
-                limited.map_err(|error| partly("without its quota", error))?;
-            }
-            Change::Update { password, quota } => {
-                if let Some(password) = password {
-                    let turn = self.hashing.acquire().await;
-                    let request = SetPasswordRequest {
-                        address: address.clone(),
-                        credential: Some(self.credential(password, Origin::Other).await?),
-                        revoke_app_passwords: false,
-                    };
-                    drop(turn);
-                    crate::account::api_key::set_password(admin, request).await?;
-                }
-                self.set_quota(&address, *quota).await?;
-            }
-            Change::Login(login) => self.change_login(&address, login).await?,
-            Change::RemoveAlias => match admin
-                .remove_alias(RemoveAliasRequest {
+            Change::Account(new) => self.add_account(&address, new).await?,
+            Change::Update(update) => self.update_account(&address, update).await?,
+            Change::RemoveAlias { defer } => {
+                let request = RemoveAliasRequest {
                     address,
-                    ..RemoveAliasRequest::default()
-                })
-                .await
-            {
-                Err(error) if error.code() != Some(tonic::Code::NotFound) => {
-                    return Err(error.into());
+                    defer: *defer,
+                    // An operator may have set the alias since the plan.
+                    only_imported: true,
+                };
+                match admin.remove_alias(request).await {
+                    Err(error) if error.code() != Some(tonic::Code::NotFound) => {
+                        return Err(error.into());
+                    }
+                    _ => {}
                 }
-                _ => {}
-            },
+            }
             Change::Limits(limit) => limits::set(admin, address, *limit).await?,
-            Change::Alias { targets } => {
+            Change::Alias(targets) => {
                 let targets = targets.clone();
                 admin
                     .add_alias(AddAliasRequest { address, targets })
@@ -436,32 +232,6 @@ impl Writer<'_> {
             (request.add, request.remove) = (add, remove);
         }
     }
-
-    async fn set_quota(&self, address: &str, quota: Option<Quota>) -> Result<(), CallError> {
-        if let Some(Quota { bytes, messages }) = quota {
-            let request = SetQuotaRequest {
-                address: address.to_owned(),
-                octets: bytes,
-                messages,
-            };
-            self.admin.set_quota(request).await?;
-        }
-        Ok(())
-    }
-
-    async fn credential(
-        &self,
-        password: &GivenPassword,
-        origin: Origin,
-    ) -> Result<Credential, AdminError> {
-        let (password, params) = (password.clone(), self.params.clone());
-        let made = postino_task::blocking(move || match origin {
-            Origin::Other => password.credential(&params),
-            _ => password.file_credential(&params, origin == Origin::DisablingFile),
-        });
-        let made = made.await;
-        Ok(made.map_err(|error| AdminError::Input(error.to_string()))??)
-    }
 }
 
 #[cfg(test)]
@@ -470,6 +240,7 @@ mod tests {
 
     use postino_client::Channels;
     use postino_config::{AuthConfig, GrpcConfig};
+    use postino_planner::{Inventory, Planner, Source};
 
     use super::*;
 
@@ -489,8 +260,10 @@ mod tests {
             admin: &admin,
             params: Params::new(&AuthConfig::default()),
             hashing: Semaphore::new(1),
+            progress: Progress::new(Unit::Steps, 0),
         };
-        let step = |line| Step::domain(line, "a.test".to_owned(), &Inventory::default());
+        let mut planner = Planner::new(Source::Import, Inventory::default());
+        let step = |line| planner.domain(line, "a.test".to_owned());
         let steps: Vec<Step> = (1..100).map(step).collect();
         let mut report = Report::new("entries", false);
         writer.all(&steps, &mut report).await;

@@ -3,16 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use postino_client::credential::GivenPassword;
-use postino_roster::alias_address;
+use postino_planner::{Inventory, Kind, Names, Wanted, key};
+use postino_roster::{Quota, account_address, alias_address};
 use postino_textfile::decode_exact;
 use postino_types::{Domain, EmailAddress, Secret};
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::inventory::{Inventory, domain_of, key};
-use crate::AdminError;
 use crate::account::limits::Limit;
-use crate::target::Target;
 
 /// The declared domains, DKIM keys, accounts, groups, aliases and rules.
 #[derive(Default, Deserialize)]
@@ -33,7 +31,7 @@ pub(super) struct Manifest {
 #[serde(deny_unknown_fields)]
 pub(super) struct Account {
     pub(super) address: Spanned<String>,
-    pub(super) name: Option<String>,
+    name: Option<String>,
     password_file: Option<PathBuf>,
     password_env: Option<String>,
     password_hash: Option<String>,
@@ -41,7 +39,7 @@ pub(super) struct Account {
     hourly_recipients: Option<toml::Value>,
     daily_recipients: Option<toml::Value>,
     #[serde(default)]
-    pub(super) update_password: bool,
+    update_password: bool,
 }
 
 #[derive(Deserialize)]
@@ -75,8 +73,8 @@ pub(super) fn display_name(name: Option<&str>) -> Result<Option<String>, String>
 }
 
 impl Manifest {
-    /// Looks up the names in the file. The planner reports those that are not valid.
-    pub(super) async fn inventory(&self, target: &Target) -> Result<Inventory, AdminError> {
+    /// The valid names in the file. The others are reported when their entries are planned.
+    pub(super) fn names(&self) -> Names {
         let domains = self
             .domains
             .iter()
@@ -94,19 +92,11 @@ impl Manifest {
         let recipients = lists
             .flatten()
             .filter_map(|it| it.parse::<EmailAddress>().ok());
-        let mut inventory = Inventory::default();
-        inventory
-            .load_domains(target, domains.map(|it| it.to_string()))
-            .await?;
-        let keys = Vec::from_iter(names.map(|(name, _)| key(&name)));
-        inventory
-            .load_domains(target, keys.iter().map(|it| domain_of(it).to_owned()))
-            .await?;
-        inventory.load_keys(target, keys).await?;
-        inventory
-            .load_recipients(target, recipients.collect())
-            .await?;
-        Ok(inventory)
+        Names {
+            domains: domains.map(|it| it.to_string()).collect(),
+            keys: names.map(|(name, _)| key(&name)).collect(),
+            recipients: recipients.collect(),
+        }
     }
 
     /// The error names the line without quoting it, since it may hold a password or a key.
@@ -137,8 +127,29 @@ fn line_at(text: &str, offset: usize) -> u64 {
 }
 
 impl Account {
+    /// The entry as the planner takes it. The password is read only if the account may get it.
+    pub(super) fn wanted(&self, directory: &Path, inventory: &Inventory) -> Result<Wanted, String> {
+        let address = account_address(self.address.get_ref())?;
+        let key = address.folded();
+        let old = inventory.entries.get(&key);
+        self.check_source()?;
+        let needs_password = match old {
+            Some(_) => self.update_password,
+            None => !inventory.removed.contains(&key),
+        };
+        let messages = old.map_or(0, |it| it.quota_messages);
+        Ok(Wanted {
+            quota: self.quota()?.map(|bytes| Quota { bytes, messages }),
+            name: display_name(self.name.as_deref())?,
+            password: needs_password
+                .then(|| self.password(directory))
+                .transpose()?,
+            ..Wanted::new(address, Kind::User)
+        })
+    }
+
     /// The quota in bytes, if one is declared; 0 is no limit.
-    pub(super) fn quota(&self) -> Result<Option<u64>, String> {
+    fn quota(&self) -> Result<Option<u64>, String> {
         match self.quota.as_deref() {
             None => Ok(None),
             Some(size) => match crate::account::quota(size) {
@@ -165,7 +176,7 @@ impl Account {
     }
 
     /// Fails unless the password has exactly one source.
-    pub(super) fn check_source(&self) -> Result<(), String> {
+    fn check_source(&self) -> Result<(), String> {
         let sources = [
             self.password_file.is_some(),
             self.password_env.is_some(),
@@ -179,7 +190,7 @@ impl Account {
 
     /// Reads the password. A relative path starts at `directory`. Errors do not quote the value of
     /// the key, which may be the password itself by mistake, unless it looks like a variable's name.
-    pub(super) fn password(&self, directory: &Path) -> Result<GivenPassword, String> {
+    fn password(&self, directory: &Path) -> Result<GivenPassword, String> {
         let plain = |text: String| {
             let text = text
                 .trim_start_matches('\u{feff}')

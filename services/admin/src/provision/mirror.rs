@@ -4,17 +4,19 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use postino_client::AdminClient;
+use postino_planner::{Outcome, Report, Step, Tolerance};
 use postino_proto::admin::v1::ListDomainsRequest;
 use postino_roster::Problem;
 
-use super::change::Step;
-use super::report::{Outcome, Report};
 use crate::confirmation::{confirm, is_interactive};
 use crate::target::Target;
 use crate::{AdminError, output};
 
-/// Up to this many removals need no `--yes`, whatever their share.
-const FEW: usize = 20;
+/// The removals that need no `--yes`.
+const TOLERANCE: Tolerance = Tolerance {
+    always: 20,
+    percent: 50,
+};
 /// The most other domains that a report names.
 const OTHER_DOMAINS: usize = 20;
 
@@ -32,12 +34,11 @@ pub(super) fn empty(file: &Path, cause: Option<String>) -> AdminError {
     ))
 }
 
-/// Asks on a terminal. Elsewhere, fails if most of the `existing` entries would go: a file that is truncated
-/// between two lines looks complete.
+/// Asks on a terminal. Elsewhere, fails if most of the `existing` entries would go, where that can happen.
 pub(super) fn confirm_removals(
     target: &Target,
     steps: &[Step],
-    existing: usize,
+    existing: Option<usize>,
 ) -> Result<(), AdminError> {
     let removals = Vec::from_iter(steps.iter().filter(|it| it.outcome == Outcome::Removed));
     let count = removals.len();
@@ -48,7 +49,7 @@ pub(super) fn confirm_removals(
         let entries = output::counted(count as u64, "entry", "entries");
         return confirm(&format!("Remove {entries}?"));
     }
-    if count > FEW && count * 2 > existing {
+    if let Some(existing) = existing.filter(|it| TOLERANCE.is_exceeded(count as u64, *it as u64)) {
         return Err(AdminError::Input(format!(
             "this would remove {count} of {existing} entries, so a file may be incomplete or missing; nothing \
              was changed. --dry-run lists them, and --yes removes them"

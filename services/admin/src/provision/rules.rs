@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
 use postino_client::{AdminClient, CallError, DIRECTORY_MEMORY};
+use postino_planner::{Outcome, Report, key};
 use postino_proto::admin::v1::PutRuleRequest;
 use postino_proto::mail::v1::{Rule, RuleConditions};
 use postino_types::Domain;
@@ -11,8 +12,6 @@ use serde::Deserialize;
 use toml::{Table, Value};
 use tonic::Code;
 
-use super::inventory::key;
-use super::report::{Outcome, Report};
 use crate::rule::options::LISTS;
 use crate::rule::{RuleOptions, confirm, newly_stops_all_mail, view};
 use crate::{AdminError, pages};
@@ -42,8 +41,6 @@ pub(super) struct Plan {
     declared: Vec<Declared>,
     /// The names of each scope.
     order: BTreeMap<String, Vec<String>>,
-    /// The invalid rules, each with its line.
-    pub(super) errors: Vec<(u64, String)>,
 }
 
 /// What else the file has.
@@ -179,7 +176,7 @@ impl Plan {
             } = match parse(table, context.directory) {
                 Ok(parsed) => parsed,
                 Err(why) => {
-                    plan.errors.push((line, why));
+                    report.reject(line, why);
                     continue;
                 }
             };
@@ -192,7 +189,7 @@ impl Plan {
             let label = rule.label();
             if !labels.insert(label.clone()) {
                 let why = format!("the rule {label} is declared twice");
-                plan.errors.push((line, why));
+                report.reject(line, why);
                 continue;
             }
             for name in ineffective {
@@ -237,7 +234,7 @@ impl Plan {
                 }
                 Err(error) if error.is_temporary() => return Err(error.into()),
                 Err(error) => {
-                    plan.errors.push((line, format!("rule {label}: {error}")));
+                    report.reject(line, format!("rule {label}: {error}"));
                     continue;
                 }
             };

@@ -4,10 +4,10 @@ use std::fmt;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use postino_net::tls::served_for;
+use postino_planner::first_few;
 use postino_proto::cluster::v1::served_certificate::Source;
 use postino_proto::cluster::v1::{ServedCertificate, ServedCertificates};
 
-use super::first_few;
 use crate::output;
 
 /// Seconds by which an issuer's clock may be ahead.

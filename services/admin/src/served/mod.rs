@@ -4,6 +4,7 @@ mod judge;
 
 use std::time::Duration;
 
+use postino_planner::first_few;
 use postino_proto::cluster::v1::{Overview, RoleOverview, RoleState, ServedCertificates};
 use tokio::time::{Instant, sleep};
 
@@ -62,21 +63,4 @@ pub(crate) fn unreported(reports: &[ServedCertificates]) -> Option<String> {
     let unknown = reports.iter().find(|it| it.certificates.is_empty())?;
     let processes = first_few(&unknown.processes);
     Some(format!("the certificates on {processes} are not known"))
-}
-
-/// Such as "a, b, c and 2 more".
-pub(crate) fn first_few(names: &[String]) -> String {
-    let mut names = names.to_vec();
-    names.sort();
-    names.dedup();
-    let shown = if names.len() > 4 { 3 } else { names.len() };
-    some_of(&names[..shown], names.len())
-}
-
-/// Lists `names`, and counts the rest of `total`.
-pub(crate) fn some_of(names: &[String], total: usize) -> String {
-    match total.saturating_sub(names.len()) {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
 }

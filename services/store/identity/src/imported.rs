@@ -1,18 +1,16 @@
 //! Passwords and hashes from an account file.
 
-use postino_credential::{GivenPassword, check_strength};
+use postino_credential::GivenPassword;
 use postino_proto::store::v1::Credential;
 use postino_store_cluster::shards::internal;
-use postino_types::Secret;
 use tonic::Status;
 
 use super::account::OwnAccounts;
 
 impl OwnAccounts {
-    /// INVALID_ARGUMENT if the password is too weak for the account `address`.
-    pub fn check_strength(&self, address: &str, password: &Secret) -> Result<(), Status> {
-        check_strength(password, address, self.shortest_password)
-            .map_err(|weakness| Status::invalid_argument(weakness.to_string()))
+    /// The fewest characters of a new password.
+    pub fn shortest_password(&self) -> usize {
+        self.shortest_password
     }
 
     /// The credential of a password or hash from an account file.

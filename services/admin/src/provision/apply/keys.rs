@@ -4,13 +4,14 @@ use std::collections::HashSet;
 
 use postino_client::AdminClient;
 use postino_dkim::{Selector, SigningKey};
+use postino_planner::{Change, Outcome, Refusal, Report, Step};
 use postino_proto::admin::v1::{
     DkimKeyList, ImportDkimKeyRequest, ListDkimKeysRequest, PublicDkimKey,
 };
 use postino_proto::store::v1::DkimKeyState::{Active, Pending};
 use postino_types::Domain;
 
-use super::{Change, Outcome, Planner, Report, Step};
+use super::Plan;
 use crate::AdminError;
 use crate::domain::dkim;
 use crate::provision::manifest::DkimKey;
@@ -22,22 +23,20 @@ struct Key {
     request: ImportDkimKeyRequest,
 }
 
-impl Planner<'_> {
-    /// The inner error is the entry's. A retired key, which may have leaked, gets a warning and no step.
-    pub(super) async fn dkim_key(
-        &mut self,
-        line: u64,
-        entry: &DkimKey,
-        admin: &AdminClient,
-        report: &mut Report,
-    ) -> Result<Option<Result<Step, String>>, AdminError> {
+impl Plan<'_> {
+    /// A retired key, which may have leaked, gets a warning and no step.
+    pub(super) async fn dkim_key(&mut self, entry: &DkimKey) -> Result<(), AdminError> {
+        let line = self.line(&entry.domain);
         let key = match self.read_key(entry) {
             Ok(key) => key,
-            Err(why) => return Ok(Some(Err(why))),
+            Err(refusal) => {
+                self.push(line, Err(refusal));
+                return Ok(());
+            }
         };
         let domain = key.request.domain.clone();
-        let stored = match self.inventory.domains.contains(&domain) {
-            true => admin.list_keys(ListDkimKeysRequest { domain }).await?,
+        let stored = match self.planner.inventory.domains.contains(&domain) {
+            true => self.admin.list_keys(ListDkimKeysRequest { domain }).await?,
             false => DkimKeyList::default(),
         };
         let is_stored = stored.keys.iter().any(|it| it.record == key.record);
@@ -46,28 +45,30 @@ impl Planner<'_> {
             let why = format!(
                 "DKIM key {selector} of {name} was retired; remove it from the file, or bring it back with postino domain dkim import"
             );
-            report.warn(line, why);
-            return Ok(None);
+            self.report.warn(line, why);
+            return Ok(());
         }
-        Ok(Some(key.step(line, &stored.keys)))
+        self.push(line, key.step(line, &stored.keys).map_err(Refusal::from));
+        Ok(())
     }
 
     /// Errors do not quote `key_file`, which may be the key itself by mistake.
-    fn read_key(&mut self, entry: &DkimKey) -> Result<Key, String> {
+    fn read_key(&mut self, entry: &DkimKey) -> Result<Key, Refusal> {
         let domain = entry.domain.get_ref().parse::<Domain>();
         let domain = domain.map_err(|error| format!("domain: {error}"))?;
-        self.require_domain(&domain)?;
+        self.planner.require_domain(domain.as_str())?;
         let selector = entry.selector.parse::<Selector>();
         let selector = selector.map_err(|error| error.to_string())?;
         let name = selector.record_name(domain.as_str());
-        self.declare(&name)?;
+        self.planner.declare(&name)?;
         let invalid = |why: &dyn std::fmt::Display| format!("key_file of {name}: {why}");
         let path = self.directory.join(&entry.key_file);
         let file = postino_command::input::bytes(&path, dkim::FILE_LIMIT);
         let file = file.map_err(|error| invalid(&error))?;
         let key = SigningKey::from_file(&file).map_err(|error| invalid(&error))?;
         let algorithm = key.algorithm().as_str();
-        self.declare(&format!("the {algorithm} key of {domain}"))?;
+        self.planner
+            .declare(&format!("the {algorithm} key of {domain}"))?;
         Ok(Key {
             algorithm,
             record: key.record().map_err(|error| invalid(&error))?,

@@ -3,11 +3,10 @@
 use futures::StreamExt as _;
 use postino_client::CallError;
 use postino_client::credential::GivenPassword;
+use postino_planner::{Change, NewAccount, Report, Step};
 use postino_proto::admin::v1::{AddAccountsRequest, BulkAccount};
 
-use super::{Change, Profile, Step, Writer};
-use crate::progress::Progress;
-use crate::provision::report::Report;
+use super::Writer;
 
 /// Fewer accounts than this are added singly, each with its own audit record.
 const FEW: usize = 100;
@@ -17,15 +16,12 @@ const CALLS_AT_ONCE: usize = 4;
 fn is_plain_import(step: &Step) -> bool {
     matches!(
         &step.change,
-        Change::Account {
-            profile: Profile {
-                password: Some(GivenPassword::Hashed(_)),
-                name,
-                ..
-            },
+        Change::Account(NewAccount {
+            password: Some(GivenPassword::Hashed(_)),
+            name,
             disabled: false,
             ..
-        } if name.is_empty()
+        }) if name.is_empty()
     )
 }
 
@@ -35,7 +31,6 @@ impl Writer<'_> {
     pub(super) async fn in_bulk<'s>(
         &self,
         steps: Vec<&'s Step>,
-        progress: &Progress,
         report: &mut Report,
     ) -> Option<Vec<&'s Step>> {
         if steps.iter().filter(|it| is_plain_import(it)).count() < FEW {
@@ -55,7 +50,7 @@ impl Writer<'_> {
             };
             for (step, error) in steps.iter().zip(errors) {
                 report.unfinished -= 1;
-                progress.add(1);
+                self.progress.add(1);
                 match error.is_empty() {
                     true => report.record(step.line, step.outcome, step.subject.clone()),
                     false => report.skip(step.line, format!("{}: {error}", step.name)),
@@ -72,8 +67,10 @@ impl Writer<'_> {
     async fn add_accounts(&self, steps: &[&Step]) -> Result<Vec<String>, CallError> {
         let mut request = AddAccountsRequest::default();
         for step in steps {
-            if let Change::Account { profile, quota, .. } = &step.change
-                && let Some(password) = &profile.password
+            if let Change::Account(NewAccount {
+                password, quota, ..
+            }) = &step.change
+                && let Some(password) = password
             {
                 let credential = password.credential(&self.params);
                 let credential =

@@ -1,5 +1,6 @@
 //! Compares a directory with the store, and decides whether the loss is plausible.
 
+use postino_planner::Tolerance;
 use postino_proto::store::v1::{ExternalEntry, ExternalKind};
 use postino_types::EmailAddress;
 
@@ -135,8 +136,9 @@ impl Difference {
             ExternalKind::User => ("disable", "accounts", self.found == 0),
             ExternalKind::Group => ("remove", "groups", self.found == 0 && lost > 1),
         };
-        let is_many = lost > ALWAYS_ALLOWED || is_empty;
-        (is_many && lost * 100 > active * u64::from(percent)).then(|| {
+        let always = if is_empty { 0 } else { ALWAYS_ALLOWED };
+        let tolerance = Tolerance { always, percent };
+        tolerance.is_exceeded(lost, active).then(|| {
             format!("the sync would {verb} {lost} of {active} {noun}, more than {percent} %")
         })
     }

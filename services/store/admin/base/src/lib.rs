@@ -6,5 +6,6 @@ pub mod audit;
 pub mod console;
 pub mod directory;
 pub mod gate;
+pub mod inventory;
 pub mod probe;
 pub mod suspensions;

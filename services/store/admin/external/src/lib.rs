@@ -1,7 +1,7 @@
 //! `ExternalIdentities`: the one way in which LDAP, SCIM and OpenID Connect change the directory.
 //!
-//! `scope` reads principals, `plan` compares them with the source's entries, and `put` proposes the
-//! difference as ordinary commands. A call that was cut short is completed by its repetition.
+//! `scope` reads principals, `plan` gives them and the source's entries to the planner, and `put`
+//! proposes its decisions as ordinary commands. A call that was cut short is completed by its repetition.
 
 mod adoption;
 pub mod directories;

@@ -1,26 +1,30 @@
-//! Decides what a source's entries change. A dry run ends here.
+//! Finds the principal that each entry of a source stands for, and has the planner compare the two. A dry run
+//! ends here.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 
-use postino_proto::login::removed_warning;
+use postino_planner::{
+    Decision, Existing, Found, Inventory, Kind, MAX_ALIASES, Origin, Password, Planner, Reason,
+    Refusal, Source, Wanted,
+};
 use postino_proto::store::v1::{
     ExternalChange as Change, ExternalEntry, ExternalKind, ExternalOutcome, ExternalSource,
     PutExternalRequest,
 };
+use postino_store_admin_base::inventory;
 use postino_store_cluster::shards::broken;
-use postino_store_db::Family;
 use postino_store_identity::web_login::allowance;
+use postino_store_request::convert;
 use postino_store_request::names::{self, Folded};
-use postino_store_state::model::{self, Rows, aliases, directory, leavers};
+use postino_store_state::model::{self, Rows, leavers};
 use tonic::Status;
 
 use super::adoption::{self, Claimant, Ending, Standing};
-use super::scope::{Stored, View, folded, is_alias_of};
+use super::scope::{Stored, View, folded};
 
 const ID_BYTES: usize = 1024;
 const ATTRIBUTE_BYTES: usize = 16 << 10;
 const STAMP_BYTES: usize = 256;
-const ALIASES: usize = 200;
 
 /// The changes for one entry.
 #[derive(Default)]
@@ -47,20 +51,48 @@ impl Plan {
         self.outcome.code = status.code().into();
         status.message().clone_into(&mut self.outcome.error);
     }
+
+    /// Takes the planner's decision, and leaves the refused parts out of the entry.
+    fn follow(&mut self, decision: Decision, mut entry: ExternalEntry) {
+        let (old, is_new) = (&self.stored.entry, self.has(Change::Created));
+        let changes = [
+            (Change::Password, decision.password.is_some()),
+            (Change::Renamed, decision.is_renamed),
+            (Change::Name, decision.name.is_some() && !is_new),
+            (Change::Aliases, decision.aliases.is_some()),
+            (Change::Disabled, decision.disabled == Some(true)),
+            (Change::Enabled, decision.disabled == Some(false)),
+        ];
+        for (change, _) in changes.into_iter().filter(|it| it.1) {
+            self.outcome.push_changes(change);
+        }
+        if !is_new && !decision.is_renamed {
+            entry.address.clone_from(&old.address);
+        }
+        entry.aliases = decision.aliases.unwrap_or_else(|| old.aliases.clone());
+        if let Some(refusal) = decision.refusal {
+            self.refuse(&status_of(refusal));
+        }
+        (self.outcome.warnings, self.reassigned) = (decision.warnings, decision.replaced);
+        self.wanted = Some(entry);
+    }
 }
 
 /// Plans a batch.
 pub(super) fn all(view: View<'_, impl Rows>, mut request: PutExternalRequest) -> Vec<Plan> {
     let entries = std::mem::take(&mut request.entries);
-    let mut planner = Planner {
+    let source = match view.scope.source {
+        ExternalSource::Oidc => Source::SignOn,
+        _ => Source::Directory,
+    };
+    let mut batch = Batch {
         view,
         request,
-        addresses: HashSet::new(),
+        planner: Planner::new(source, Inventory::default()),
         external_ids: HashSet::new(),
-        principals: HashSet::new(),
     };
     let plan = |entry| {
-        planner.plan(entry).unwrap_or_else(|status| {
+        batch.plan(entry).unwrap_or_else(|status| {
             let mut plan = Plan::default();
             plan.refuse(&status);
             plan
@@ -69,69 +101,120 @@ pub(super) fn all(view: View<'_, impl Rows>, mut request: PutExternalRequest) ->
     entries.into_iter().map(plan).collect()
 }
 
-/// Its sets hold what earlier entries of the batch have claimed.
-struct Planner<'a, R> {
+/// The entries of one call.
+struct Batch<'a, R> {
     view: View<'a, R>,
     request: PutExternalRequest,
-    addresses: HashSet<String>,
+    planner: Planner,
+    /// Those of the entries so far.
     external_ids: HashSet<String>,
-    principals: HashSet<u64>,
 }
 
-impl<R: Rows> Planner<'_, R> {
-    fn plan(&mut self, mut wanted: ExternalEntry) -> Result<Plan, Status> {
-        self.check(&wanted)?;
-        let mut plan = Plan::default();
-        wanted.disabled &= self.view.scope.kind == ExternalKind::User;
-        self.view.find_former_account(&mut wanted)?;
-        match self.find(&wanted)? {
+impl<R: Rows> Batch<'_, R> {
+    fn plan(&mut self, mut entry: ExternalEntry) -> Result<Plan, Status> {
+        self.check(&entry)?;
+        let (mut plan, is_ldap) = (
+            Plan::default(),
+            self.view.scope.source == ExternalSource::Ldap,
+        );
+        entry.disabled &= self.view.scope.kind == ExternalKind::User;
+        self.view.find_former_account(&mut entry)?;
+        let found = match self.find(&entry)? {
             // No source changes an account that has become shared, or gives its user a new one.
             Some(stored) if stored.account.iter().any(|it| it.shared) => {
                 plan.outcome.principal = stored.entry.principal;
                 return Ok(plan);
             }
-            None if self.view.is_converted(&wanted.external_id)? => {
-                return match self.view.scope.source {
-                    ExternalSource::Ldap => Ok(plan),
-                    _ => Err(Status::failed_precondition(
+            None if self.view.is_converted(&entry.external_id)? => {
+                return match is_ldap {
+                    true => Ok(plan),
+                    false => Err(Status::failed_precondition(
                         "the account is a shared mailbox now",
                     )),
                 };
             }
             Some(stored) => {
                 plan.stored = stored;
-                self.update(&mut plan, &mut wanted)?;
+                self.link(&mut plan, &mut entry)?;
+                repair(&mut plan, &mut entry);
+                Found::Existing(self.existing(&plan.stored.entry, &entry)?)
             }
-            None if self.request.create => {
-                let address = names::account_address(&wanted.address)?;
-                if address.domain != self.view.scope.domain {
-                    return Err(self.outside());
-                }
-                if self.was_removed(&address, &wanted)? {
-                    // A leaver's entry often stays in the directory, and is no problem there.
-                    return match self.view.scope.source == ExternalSource::Ldap && wanted.disabled {
-                        true => Ok(plan),
-                        false => Err(Status::already_exists(removed_warning(&address.address))),
-                    };
-                }
-                wanted.display_name = names::display_name(&wanted.display_name)?;
-                self.claim(&address, &mut plan)?;
-                wanted.address = address.address;
-                plan.outcome.push_changes(Change::Created);
-                wanted.principal = self.view.removed_group(&wanted.external_id)?;
-                plan.outcome.group_restored = wanted.principal != 0;
-            }
+            None if self.request.create => self.begin(&mut plan, &mut entry)?,
             None => return Err(missing()),
+        };
+        // A leaver's entry often stays in the directory, and is no problem there.
+        if matches!(found, Found::Removed) && is_ldap && entry.disabled {
+            return Ok(plan);
         }
-        self.aliases(&mut plan, &mut wanted);
-        let old = &plan.stored.entry;
-        match (old.disabled, wanted.disabled) {
-            (false, true) => plan.outcome.push_changes(Change::Disabled),
-            (true, false) if self.may_enable(old)? => plan.outcome.push_changes(Change::Enabled),
-            _ => {}
-        }
-        plan.wanted = Some(wanted);
+        let wanted = self.wanted(&entry)?;
+        let decision = self.planner.decide(&wanted, &found).map_err(status_of)?;
+        plan.follow(decision, entry);
         Ok(plan)
+    }
+
+    /// Prepares an entry that has no principal.
+    fn begin(&self, plan: &mut Plan, entry: &mut ExternalEntry) -> Result<Found, Status> {
+        let address = names::account_address(&entry.address)?;
+        if address.domain != self.view.scope.domain {
+            return Err(Status::invalid_argument(self.outside()));
+        }
+        if self.was_removed(&address, entry)? {
+            return Ok(Found::Removed);
+        }
+        entry.display_name = names::display_name(&entry.display_name)?;
+        entry.address = address.address;
+        entry.principal = self.view.removed_group(&entry.external_id)?;
+        plan.outcome.group_restored = entry.principal != 0;
+        plan.outcome.push_changes(Change::Created);
+        Ok(Found::Nothing)
+    }
+
+    fn kind(&self) -> Kind {
+        match self.view.scope.kind {
+            ExternalKind::User => Kind::User,
+            ExternalKind::Group => Kind::Group,
+        }
+    }
+
+    /// The entry as the planner takes it. Loads its addresses into the inventory.
+    fn wanted(&mut self, entry: &ExternalEntry) -> Result<Wanted, Status> {
+        let wanted = Wanted {
+            name: Some(entry.display_name.clone()),
+            disabled: Some(entry.disabled),
+            aliases: entry.aliases.iter().map(|it| folded(it)).collect(),
+            ..Wanted::new(convert::parsed(&entry.address)?, self.kind())
+        };
+        // The entry's own address may be among the aliases, and does not count.
+        let aliases = wanted.aliases.iter().take(MAX_ALIASES + 1);
+        let all = std::iter::once(&entry.address).chain(aliases);
+        let (rows, space) = (self.view.rows, self.view.space);
+        for name in all.flat_map(|it| names::address(it)) {
+            if self.view.scope.reaches(rows, space, &name)? {
+                let key = format!("{}@{}", name.local_part, name.domain);
+                inventory::load(rows, space, &mut self.planner.inventory, key)?;
+            } else {
+                let why = self.outside();
+                self.planner.inventory.foreign.insert(name.domain, why);
+            }
+        }
+        Ok(wanted)
+    }
+
+    /// The stored principal as the planner takes it.
+    fn existing(&self, old: &ExternalEntry, entry: &ExternalEntry) -> Result<Existing, Status> {
+        Ok(Existing {
+            address: old.address.clone(),
+            kind: self.kind(),
+            name: old.display_name.clone(),
+            disabled: old.disabled,
+            disabled_by_source: old.disabled && self.may_enable(old)?,
+            password: (!old.password_stamp.is_empty()).then(|| Password {
+                differs: entry.password_stamp != old.password_stamp,
+                origin: Origin::Other,
+            }),
+            aliases: old.aliases.clone(),
+            ..Existing::default()
+        })
     }
 
     /// Whether an operator has removed the account that this user had at the address.
@@ -186,16 +269,16 @@ impl<R: Rows> Planner<'_, R> {
         }
         match self.view.at(&names::address(&wanted.address)?)? {
             // A new person never gets the mailbox of a former one.
-            Some(stored) if stored.entry.linked => Err(taken("another entry of the source")),
+            Some(stored) if stored.entry.linked => Err(Status::already_exists(
+                "the address is in use by another entry of the source",
+            )),
             found => Ok(found),
         }
     }
 
-    fn update(&mut self, plan: &mut Plan, wanted: &mut ExternalEntry) -> Result<(), Status> {
+    /// Plans the link to an existing principal, and reduces the entry to what the source may set.
+    fn link(&self, plan: &mut Plan, wanted: &mut ExternalEntry) -> Result<(), Status> {
         let (old, source) = (plan.stored.entry.clone(), self.view.scope.source);
-        if !self.principals.insert(old.principal) {
-            return Err(taken("another entry of the source"));
-        }
         plan.outcome.principal = old.principal;
         if !old.linked {
             self.adopt(plan, wanted)?;
@@ -211,8 +294,6 @@ impl<R: Rows> Planner<'_, R> {
         }
         if wanted.password_stamp.is_empty() {
             wanted.password_stamp.clone_from(&old.password_stamp);
-        } else if !old.password_stamp.is_empty() && wanted.password_stamp != old.password_stamp {
-            plan.outcome.push_changes(Change::Password);
         }
         if source == ExternalSource::Oidc {
             let external_id = std::mem::take(&mut wanted.external_id);
@@ -220,25 +301,6 @@ impl<R: Rows> Planner<'_, R> {
             plan.ending.one_time_password = (!old.linked || external_id != old.external_id)
                 && external_id != allowance(old.principal);
             *wanted = ExternalEntry { external_id, ..old };
-            return Ok(());
-        }
-        let address = std::mem::replace(&mut wanted.address, old.address.clone());
-        if folded(&address) != folded(&old.address) {
-            let parsed = names::account_address(&address);
-            match parsed.and_then(|new| self.claim(&new, plan).map(|()| new.address)) {
-                Ok(address) => {
-                    wanted.address = address;
-                    plan.outcome.push_changes(Change::Renamed);
-                }
-                Err(status) => plan.refuse(&status),
-            }
-        }
-        wanted.display_name = names::display_name(&wanted.display_name).unwrap_or_else(|status| {
-            plan.refuse(&status);
-            old.display_name.clone()
-        });
-        if wanted.display_name != old.display_name {
-            plan.outcome.push_changes(Change::Name);
         }
         Ok(())
     }
@@ -281,82 +343,37 @@ impl<R: Rows> Planner<'_, R> {
         }
     }
 
-    /// Keeps the aliases that the principal can have.
-    fn aliases(&mut self, plan: &mut Plan, wanted: &mut ExternalEntry) {
-        let mut aliases = BTreeSet::from_iter(wanted.aliases.drain(..).map(|it| folded(&it)));
-        aliases.remove(&folded(&wanted.address));
-        let mut warnings = Vec::new();
-        if aliases.len() > ALIASES {
-            warnings.push(format!("only the first {ALIASES} aliases are used"));
-        }
-        for alias in aliases.into_iter().take(ALIASES) {
-            match names::address(&alias).and_then(|address| self.claim(&address, plan)) {
-                Ok(()) => wanted.aliases.push(alias),
-                Err(status) => warnings.push(format!("alias {alias}: {}", status.message())),
-            }
-        }
-        plan.outcome.warnings.extend(warnings);
-        if wanted.aliases != plan.stored.entry.aliases {
-            plan.outcome.push_changes(Change::Aliases);
-        }
+    fn outside(&self) -> String {
+        format!(
+            "the address is not in the domain {}",
+            self.view.scope.domain
+        )
     }
+}
 
-    /// Reserves an address that is free, was left by a rename, or already leads to the plan's principal alone.
-    fn claim(&mut self, address: &Folded, plan: &mut Plan) -> Result<(), Status> {
-        if !self
-            .view
-            .scope
-            .reaches(self.view.rows, self.view.space, address)?
-        {
-            return Err(self.outside());
-        }
-        let key = directory::domain(self.view.space, &address.domain);
-        let domain = self.view.rows.get(Family::Directory, key);
-        if domain.map_err(broken)?.is_none() {
-            return Err(Status::failed_precondition("the domain is not hosted here"));
-        }
-        let owner = &plan.stored.entry;
-        if self.is_reassignable(address)? {
-            if !self.addresses.insert(folded(&address.address)) {
-                return Err(taken("another entry of the source"));
-            }
-            let row = self.view.address(address)?;
-            if !row.is_some_and(|row| is_alias_of(&row, &owner.address)) {
-                plan.reassigned.push(address.address.clone());
-            }
-            return Ok(());
-        }
-        match self.view.address(address)? {
-            Some(row) if is_alias_of(&row, &owner.address) => Ok(()),
-            Some(row) if row.account == 0 => Err(taken("an alias")),
-            Some(row) if row.account == owner.principal => Ok(()),
-            Some(_) => Err(taken("another account or group")),
-            None if self.addresses.insert(folded(&address.address)) => Ok(()),
-            None => Err(taken("another entry of the source")),
-        }
+/// Refuses an invalid address or display name of an existing principal, and puts the stored one into the entry.
+fn repair(plan: &mut Plan, entry: &mut ExternalEntry) {
+    let old = plan.stored.entry.clone();
+    let mut checked = |result: Result<String, Status>, old: String| {
+        result.inspect_err(|it| plan.refuse(it)).unwrap_or(old)
+    };
+    if folded(&entry.address) != folded(&old.address) {
+        let address = names::account_address(&entry.address);
+        entry.address = checked(address.map(|it| it.address), old.address);
     }
-
-    /// Whether it is a former address, or an alias whose targets are all gone. A login is no decision about
-    /// who owns an address.
-    fn is_reassignable(&self, address: &Folded) -> Result<bool, Status> {
-        let name = (address.domain.as_str(), address.local_part.as_str());
-        let former = aliases::former_owner(self.view.rows, self.view.space, name);
-        let row = self.view.address(address)?;
-        let is_unused = row.is_some_and(|row| row.account == 0 && row.targets.is_empty());
-        let is_free = is_unused || former.map_err(broken)?.is_some();
-        Ok(is_free && self.view.scope.source != ExternalSource::Oidc)
+    if entry.display_name != old.display_name {
+        entry.display_name = checked(names::display_name(&entry.display_name), old.display_name);
     }
+}
 
-    fn outside(&self) -> Status {
-        let domain = &self.view.scope.domain;
-        Status::invalid_argument(format!("the address is not in the domain {domain}"))
+fn status_of(refusal: Refusal) -> Status {
+    match refusal.reason {
+        Reason::Invalid => Status::invalid_argument(refusal.message),
+        Reason::NotHosted | Reason::Limit => Status::failed_precondition(refusal.message),
+        Reason::Taken | Reason::Removed => Status::already_exists(refusal.message),
     }
 }
 
 fn missing() -> Status {
     Status::not_found("there is no such account or group")
-}
-
-fn taken(user: &str) -> Status {
-    Status::already_exists(format!("the address is in use by {user}"))
 }

@@ -1,7 +1,6 @@
 //! `Bulk`: many accounts or names in one call.
 
 mod mappings;
-mod names;
 
 use futures::future::try_join_all;
 use postino_client::Channel;
@@ -16,6 +15,7 @@ use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{CreateAccountCommand, MarkImportedCommand};
 use postino_store_admin_base::audit::BULK_ACCOUNTS;
 use postino_store_admin_base::directory::credential;
+use postino_store_admin_base::inventory;
 use postino_store_cluster::control_or_forward;
 use postino_store_cluster::shards::is_passing;
 use postino_store_directory::bulk;
@@ -119,7 +119,7 @@ impl Bulk for PeopleAdmin {
     ) -> Result<Response<FindNamesResponse>, Status> {
         let (group, request) = control_or_forward!(self, request, bulk_at.find_names);
         let found = self.shards.read(&group, move |rows, space| {
-            names::find(rows, space, &request)
+            inventory::find(rows, space, &request)
         });
         found.await.map(Response::new)
     }

@@ -1,10 +1,10 @@
-//! Accounts from a file. Each call reads the whole file, and adds a batch of its accounts.
+//! Accounts from a file. Each call reads the whole file, and has the planner decide about a batch of its rows.
 
 use std::cell::OnceCell;
-use std::collections::HashSet;
 
 use futures::future::join_all;
 use postino_client::credential::GivenPassword;
+use postino_planner::{Change, Inventory, Kind, NewAccount, Note, Planner, Report, Source, Step};
 use postino_proto::admin::v1::admin_server::Admin;
 use postino_proto::admin::v1::names_server::Names;
 use postino_proto::admin::v1::{
@@ -14,18 +14,15 @@ use postino_proto::calls::admin::{ACCOUNTS, ADMIN, NAMES};
 use postino_proto::console::v1::{
     ImportAccountsRequest, ImportNote, ImportRemedy, ImportReport, ImportedAccount, PasswordSource,
 };
-use postino_proto::login::removed_warning;
-use postino_roster::{
-    Account, AccountKind, AccountOptions, Mapping, Problem, Remedy, generate_password,
-    read_accounts,
-};
+use postino_roster::{AccountOptions, Mapping, Problem, Remedy, read_accounts};
 use postino_store_admin_base::console::local;
 use postino_store_admin_base::gate::Entry;
+use postino_store_admin_base::inventory;
 use postino_store_cluster::shards::{broken, internal};
-use postino_store_db::{DbError, Family, Space};
+use postino_store_db::{Family, Space};
 use postino_store_identity::administrators::Scope;
 use postino_store_request::convert;
-use postino_store_state::model::{Rows, directory, leavers, split};
+use postino_store_state::model::{Rows, directory};
 use tokio::sync::Semaphore;
 use tonic::Status;
 
@@ -76,31 +73,13 @@ fn options(request: &ImportAccountsRequest) -> Result<AccountOptions, Status> {
     Ok(options)
 }
 
-/// Why the account cannot be added, if its address is taken or its account was removed.
-fn conflict(rows: &impl Rows, space: Space, new: &Account) -> Result<Option<String>, DbError> {
-    let address = &new.address;
-    let (domain, local_part) = (address.domain().as_str(), address.local().folded());
-    let Some(row) = directory::find_address(rows, space, domain, &local_part)? else {
-        let removed = leavers::at(rows, space, (domain, &local_part))?;
-        return Ok(removed.map(|_| removed_warning(&address.to_string())));
-    };
-    let why = match directory::find_account(rows, space, row.account)? {
-        None if row.account != 0 => "is a group",
-        None => "is an alias",
-        Some(old) if new.disabled && !old.disabled => {
-            "exists already and is enabled, but the file marks it as disabled"
-        }
-        Some(_) => "exists already and stays as it is",
-    };
-    Ok(Some(format!("{address} {why}")))
-}
-
-/// The accounts after `after_line` that can be added, and the notes on those lines.
+/// The steps for the rows after `after_line`, and the notes on those lines.
 fn plan(
     (rows, space): (&impl Rows, Space),
     scope: &Scope,
     request: &ImportAccountsRequest,
-) -> Result<(Vec<Account>, ImportReport), Status> {
+    mut planner: Planner,
+) -> Result<(Vec<Step>, ImportReport), Status> {
     let (mut report, failure) = (ImportReport::default(), OnceCell::new());
     let read = read_accounts(&request.file, &options(request)?, &|domain| {
         let key = directory::domain(space, domain.as_str());
@@ -133,29 +112,27 @@ fn plan(
     let due = |all: Vec<Problem>| all.into_iter().filter(|it| is_due(it.line)).map(problem);
     report.skipped.extend(due(file.notes.skipped));
     report.warnings.extend(due(file.notes.warnings).take(ROWS));
-    let mut accounts = Vec::new();
+    let (mut steps, mut planned) = (Vec::new(), Report::new("accounts", request.dry_run));
     for account in file.accounts.into_iter().filter(|it| is_due(it.line)) {
-        if !request.dry_run && accounts.len() == BATCH {
+        if !request.dry_run && steps.len() == BATCH {
             report.next_line = account.line - 1;
             for notes in [&mut report.skipped, &mut report.warnings] {
                 notes.retain(|note| note.line < account.line);
             }
             break;
         }
-        match conflict(rows, space, &account).map_err(broken)? {
-            Some(reason) => report.skipped.push(note(account.line, reason)),
-            None => accounts.push(account),
-        }
+        inventory::load(
+            rows,
+            space,
+            &mut planner.inventory,
+            account.address.folded(),
+        )?;
+        steps.extend(planner.account(account.line, account.into(), None, &mut planned));
     }
-    let mut seen = HashSet::new();
-    for account in &accounts {
-        let domain = account.address.domain().as_str();
-        if seen.insert(domain) && split::find(rows, space, domain).map_err(broken)?.is_some() {
-            let why = postino_roster::waiting_warning(domain, "they are switched");
-            report.warnings.push(note(account.line, why));
-        }
-    }
-    Ok((accounts, report))
+    let notes = |all: Vec<Note>| all.into_iter().map(|it| note(it.line, it.reason));
+    report.skipped.extend(notes(planned.skipped));
+    report.warnings.extend(notes(planned.warnings));
+    Ok((steps, report))
 }
 
 /// What became of one row.
@@ -170,19 +147,25 @@ impl Session {
         request: ImportAccountsRequest,
     ) -> Result<ImportReport, Status> {
         let (scope, dry_run) = (self.person.scope.clone(), request.dry_run);
+        let mut planner = Planner::new(Source::Console, Inventory::default());
+        planner.shortest_password = self.passwords.shortest_password();
         let shards = &self.context.shards;
         let planned = shards.read(&self.group, move |snapshot, space| {
-            plan((snapshot, space), &scope, &request)
+            plan((snapshot, space), &scope, &request, planner)
         });
-        let (accounts, mut report) = planned.await?;
+        let (steps, mut report) = planned.await?;
         // One hash at a time leaves the other cores to Raft.
         let hashing = Semaphore::new(1);
         let turn = (!dry_run).then_some(&hashing);
-        let mut rows = Vec::new();
-        for account in &accounts {
-            rows.push(self.import_row(account, turn));
+        let (mut places, mut rows) = (Vec::new(), Vec::new());
+        for step in steps {
+            // The console's files only add accounts.
+            if let Change::Account(new) = step.change {
+                places.push((step.line, step.name.clone()));
+                rows.push(self.import_row(step.line, step.name, new, turn));
+            }
         }
-        for (Account { line, address, .. }, outcome) in accounts.iter().zip(join_all(rows).await) {
+        for ((line, address), outcome) in places.iter().zip(join_all(rows).await) {
             match outcome {
                 Ok(Outcome { account, warnings }) => {
                     report.accounts.push(account);
@@ -199,25 +182,23 @@ impl Session {
         Ok(report)
     }
 
-    /// Checks a row. With `hashing`, also adds its account.
+    /// Describes a row. With `hashing`, also adds its account.
     async fn import_row(
         &self,
-        row: &Account,
+        line: u64,
+        address: String,
+        mut row: NewAccount,
         hashing: Option<&Semaphore>,
     ) -> Result<Outcome, Status> {
-        let address = row.address.to_string();
-        let shared = row.kind != AccountKind::User;
+        let shared = row.kind != Kind::User;
         let source = match &row.password {
-            Some(GivenPassword::Plain(password)) => {
-                self.passwords.check_strength(&address, password)?;
-                PasswordSource::Plain
-            }
+            Some(GivenPassword::Plain(_)) => PasswordSource::Plain,
             Some(GivenPassword::Hashed(_)) => PasswordSource::Hash,
             None if shared => PasswordSource::Unspecified,
             None => PasswordSource::Generated,
         };
         let mut account = ImportedAccount {
-            line: row.line,
+            line,
             address: address.clone(),
             password: source.into(),
             quota: row.quota.map(|quota| SetQuotaRequest {
@@ -229,19 +210,16 @@ impl Session {
             generated_password: String::new(),
             name: row.name.clone(),
             shared,
-            room: row.kind == AccountKind::Room,
+            room: row.kind == Kind::Room,
         };
         let Some(hashing) = hashing else {
             let warnings = Vec::new();
             return Ok(Outcome { account, warnings });
         };
-        let mut password = row.password.clone();
-        if source == PasswordSource::Generated {
-            let generated = generate_password().map_err(internal)?;
+        if let Some(generated) = row.generate_password().map_err(internal)? {
             account.generated_password = generated.expose().to_owned();
-            password = Some(GivenPassword::Plain(generated));
         }
-        self.add_imported(&account, password, hashing).await?;
+        self.add_imported(&account, row.password, hashing).await?;
         let warnings = self.complete(&mut account).await;
         Ok(Outcome { account, warnings })
     }

@@ -99,18 +99,10 @@ pub(super) fn admit(commit: &Commit<'_>, domain: &str, more: u64) -> Outcome<()>
     let Some((limits, usage)) = find(commit, domain)? else {
         return Ok(());
     };
-    let why = if !limits.renamed_to.is_empty() {
-        let new = limits.renamed_to;
-        format!(
-            "{domain} was renamed to {new}, and takes no accounts until a global administrator sets its limits"
-        )
-    } else if limits.accounts > 0 && usage.accounts + more > limits.accounts {
-        let most = limits.accounts;
-        format!("{domain} has an account limit of {most}; a global administrator can raise it")
-    } else {
-        return Ok(());
-    };
-    Err(refuse(RefusalKind::FailedPrecondition, why))
+    match limits.refusal(domain, usage.accounts + more) {
+        Some(why) => Err(refuse(RefusalKind::FailedPrecondition, why)),
+        None => Ok(()),
+    }
 }
 
 /// The quota of a new account: the one asked for, or the domain's maximum.

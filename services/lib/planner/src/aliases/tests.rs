@@ -1,17 +1,28 @@
 use super::*;
+use crate::Inventory;
 
 /// The steps and the report, with `example.org` left out.
 fn read(text: &str, domain: Option<&str>) -> Vec<String> {
-    read_into(text, domain, &Inventory::with_accounts(&["ann", "ben"]))
+    read_into(
+        text,
+        domain,
+        Source::Import,
+        Inventory::with_accounts(&["ann", "ben"]),
+    )
 }
 
-fn read_into(text: &str, domain: Option<&str>, inventory: &Inventory) -> Vec<String> {
+fn read_into(
+    text: &str,
+    domain: Option<&str>,
+    source: Source,
+    inventory: Inventory,
+) -> Vec<String> {
     let mut report = Report::new("entries", true);
+    let mut table = AliasTable::new(domain.map(|domain| domain.parse().unwrap()));
     let file = postino_roster::read_aliases(text.as_bytes(), &[]).unwrap();
-    report.add_notes(&file.notes);
-    let domain: Option<Domain> = domain.map(|domain| domain.parse().unwrap());
-    let entries = recipients::checked(file.entries, domain.as_ref(), inventory, &mut report);
-    let steps = plan(&entries, domain.as_ref(), false, inventory, &mut report);
+    table.add(file, &mut report);
+    let named = Named::of(&table, &inventory);
+    let steps = Planner::new(source, inventory).aliases(table, &named, &mut report);
     let steps = steps.into_iter().map(|step| step.subject);
     let skipped = report
         .skipped
@@ -118,15 +129,67 @@ fn entries_that_reach_no_mailbox_are_reported() {
 
 #[test]
 fn guesses_and_duplicates_are_named() {
-    let text = "a@example.org nan\nA@example.org ben\n@example.org ann@example.org";
+    let text =
+        "a@example.org ben, nan@example.org\nA@example.org ben\n@example.org ann@example.org";
     let expected = [
-        "alias a@ -> nan@",
+        "alias a@ -> ben@, nan@",
         "alias @ -> ann@",
         "skipped 2: A@ is already in line 1",
-        "warning 1: nan is read as nan@; --domain sets another domain",
+        "warning 1: ben is read as ben@; --domain sets another domain",
         "warning 1: a@: target nan@: only the catch-all takes this address",
     ];
     assert_eq!(read(text, None), expected);
+}
+
+#[test]
+fn a_system_user_never_leads_to_the_catch_all_or_another_server() {
+    for target in ["ann.shop", "ann.shop+x", "ann.shop@localhost", "postmaster"] {
+        for (source, domain) in [
+            (Source::Import, "example.org"),
+            (Source::Mirror, "example.org"),
+            (Source::Import, "far.test"),
+        ] {
+            let mut inventory = Inventory::with_accounts(&["ann", "ben"]);
+            inventory.split.insert("example.org".into());
+            inventory.waiting.insert("ann@example.org".into());
+            let text = format!("ann@example.org {target}\n@example.org ben@example.org");
+            let read = read_into(&text, Some(domain), source, inventory);
+            assert_eq!(
+                (read.len(), &read[0][..]),
+                (2, "alias @ -> ben@"),
+                "{read:?}"
+            );
+            assert!(read[1].starts_with("skipped 1: ann@: target "), "{read:?}");
+        }
+    }
+}
+
+#[test]
+fn a_skipped_entry_does_not_leave_its_mail_to_the_catch_all() {
+    let text = "ann@example.org shop@example.org\nshop@example.org ann.shop\n@example.org ben";
+    let read = read(text, Some("example.org"));
+    let skipped = "skipped 1: ann@: target shop@: no such account or alias";
+    assert_eq!(read[..2], ["alias @ -> ben@", skipped]);
+}
+
+#[test]
+fn an_account_that_loses_a_target_keeps_a_copy() {
+    for target in ["ann.shop", "|/bin/filter"] {
+        let read = read(&format!("ann@example.org {target}, a@far.test"), None);
+        assert_eq!(read[0], "forwarding ann@ -> a@far.test, keeping a copy");
+    }
+}
+
+/// Each entry leads to the next one, so one pass over all entries would find only one of them.
+#[test]
+fn a_long_chain_takes_linear_time() {
+    const LINKS: usize = 20_000;
+    let link = |n: usize| format!("a{n}@example.org a{}@example.org\n", n + 1);
+    let text =
+        String::from_iter((1..LINKS).map(link)) + &format!("a{LINKS}@example.org x@far.test");
+    let read = read(&text, None);
+    assert_eq!(read.len(), LINKS);
+    assert!(read.iter().all(|it| it.starts_with("alias ")));
 }
 
 #[test]
@@ -166,7 +229,12 @@ fn read_export(rows: &str) -> Vec<String> {
     inventory.groups.insert("all@example.org".into());
     let header =
         "PrimarySmtpAddress,EmailAddresses,ForwardingSmtpAddress,DeliverToMailboxAndForward";
-    read_into(&format!("{header}\n{rows}"), None, &inventory)
+    read_into(
+        &format!("{header}\n{rows}"),
+        None,
+        Source::Import,
+        inventory,
+    )
 }
 
 #[test]
@@ -208,7 +276,7 @@ fn a_target_in_a_send_only_domain_stays() {
     let mut inventory = Inventory::with_accounts(&[]);
     inventory.domains.insert("so.test".to_owned());
     inventory.send_only.insert("so.test".to_owned());
-    let read = read_into("a@example.org col@so.test", None, &inventory);
+    let read = read_into("a@example.org col@so.test", None, Source::Import, inventory);
     assert_eq!(read, ["alias a@ -> col@so.test"]);
 }
 
@@ -216,24 +284,13 @@ fn a_target_in_a_send_only_domain_stays() {
 fn a_mirror_keeps_targets_that_may_have_a_route() {
     let text = "a@example.org b@example.org\nb@example.org ann@example.org, tickets@example.org\n\
         c@example.org d@example.org\nd@example.org c@example.org\nERROR access denied";
-    let file = postino_roster::read_aliases(text.as_bytes(), &[]).unwrap();
-    let (inventory, mut report) = (
-        Inventory::with_accounts(&["ann"]),
-        Report::new("entries", true),
-    );
-    let domain: Domain = "example.org".parse().unwrap();
-    let steps = plan(&file.entries, Some(&domain), true, &inventory, &mut report);
-    let steps = steps
-        .iter()
-        .map(|it| it.subject.replace("@example.org", "@"));
-    assert_eq!(
-        Vec::from_iter(steps),
-        ["alias a@ -> b@", "alias b@ -> ann@, tickets@"]
-    );
-    assert!(
-        report
-            .warnings
-            .iter()
-            .any(|it| it.line == 2 && it.reason.contains("address route"))
-    );
+    let inventory = Inventory::with_accounts(&["ann"]);
+    let mut read = read_into(text, Some("example.org"), Source::Mirror, inventory);
+    read.retain(|it| !it.starts_with("skipped"));
+    let expected = [
+        "alias a@ -> b@",
+        "alias b@ -> ann@, tickets@",
+        "warning 2: b@: target tickets@: no such account or alias; it gets mail only if it has an address route",
+    ];
+    assert_eq!(read, expected);
 }

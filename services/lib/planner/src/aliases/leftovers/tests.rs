@@ -1,7 +1,7 @@
 use super::*;
-use crate::provision::alias_plan::plan;
+use crate::{Planner, Source};
 
-/// Ann forwards, and the others are aliases. `@` stands for `@example.org`.
+/// Ann forwards, and the others are imported aliases. `@` stands for `@example.org`.
 const STORED: [(&str, &str); 4] = [
     ("@", "ben@"),
     ("ann@", "ann@far.test"),
@@ -15,11 +15,8 @@ fn whole(text: &str) -> String {
 }
 
 /// The changes and the warnings of `--mirror`.
-fn mirror(text: &str, prepare: impl Fn(&mut Mappings, &mut Inventory)) -> Vec<String> {
-    let (mut stored, mut inventory) = (
-        Mappings::default(),
-        Inventory::with_accounts(&["ann", "ben"]),
-    );
+fn mirror(text: &str, prepare: impl Fn(&mut Inventory)) -> Vec<String> {
+    let mut inventory = Inventory::with_accounts(&["ann", "ben"]);
     for (address, target) in STORED {
         let (account, address, targets) = (address == "ann@", whole(address), vec![whole(target)]);
         if !account {
@@ -28,46 +25,83 @@ fn mirror(text: &str, prepare: impl Fn(&mut Mappings, &mut Inventory)) -> Vec<St
         let old = AddressMapping {
             address: address.clone(),
             account,
+            imported: !account,
             outside: if account { targets.clone() } else { Vec::new() },
             targets,
             ..AddressMapping::default()
         };
-        stored.all.insert(address, old);
+        inventory.mappings.insert(address, old);
     }
-    prepare(&mut stored, &mut inventory);
-    let (mut files, mut report) = (AliasFiles::default(), Report::new("entries", true));
+    prepare(&mut inventory);
+    let (mut table, mut report) = (AliasTable::default(), Report::new("entries", true));
     let file = postino_roster::read_aliases(whole(text).as_bytes(), &[]).unwrap();
-    files.add(file, &mut report);
-    files.find_catch_alls(&inventory);
-    let named = Named::of(&files, None, &inventory);
-    let removals = named.removals(&mut files.entries, &stored, &mut inventory, &mut report);
-    let steps = plan(&files.entries, None, true, &inventory, &mut report);
-    let mut steps = named.join(removals, steps, &inventory, &mut report);
+    table.add(file, &mut report);
+    table.find_catch_alls(&inventory);
+    let named = Named::of(&table, &inventory);
+    let mut steps = Planner::new(Source::Mirror, inventory).aliases(table, &named, &mut report);
     steps.retain(|it| it.outcome != Outcome::Unchanged);
-    let steps = steps
-        .iter()
-        .map(|it| format!("{:?} {}", it.outcome, it.name));
+    let steps = steps.iter().map(|it| match it.change {
+        Change::RemoveAlias { defer: true } => format!("Deferred {}", it.name),
+        _ => format!("{:?} {}", it.outcome, it.name),
+    });
     let warnings = report
         .warnings
         .iter()
         .filter(|it| it.reason.contains(" stays") || it.line == 0);
-    let all = steps.chain(warnings.map(|it| it.reason.clone()));
+    let skipped = report
+        .skipped
+        .iter()
+        .filter(|it| it.reason.ends_with("group"));
+    let skipped = skipped.map(|it| format!("skipped: {}", it.reason));
+    let all = steps
+        .chain(warnings.map(|it| it.reason.clone()))
+        .chain(skipped);
     all.map(|line| line.replace("@example.org", "@")).collect()
 }
 
 #[test]
 fn entries_that_the_file_lacks_are_removed() {
-    let all = ["Removed @", "Removed ann@", "Removed old@", "Removed team@"];
+    let all = [
+        "Deferred @",
+        "Removed ann@",
+        "Deferred old@",
+        "Deferred team@",
+    ];
     for text in [
         "example.org anything",
         "ann@ ANN@",
         "alias,target,active\nold@,ben@,0",
     ] {
-        assert_eq!(mirror(text, |_, _| {}), all, "{text}");
+        assert_eq!(mirror(text, |_| {}), all, "{text}");
     }
-    // The removal of its target must not leave the alias without one.
-    let caught = mirror("team@ old@\n@ ben@", |_, _| {});
+    // The removal of its target must not leave the alias without one. The catch-all replaces old@.
+    let caught = mirror("team@ old@\n@ ben@", |_| {});
     assert_eq!(caught, ["Removed ann@", "Removed old@", "Changed team@"]);
+}
+
+#[test]
+fn an_alias_that_no_import_has_made_is_named_and_stays() {
+    let changes = mirror("@ ann@\nann@ ann@", |inventory| {
+        inventory
+            .mappings
+            .get_mut("team@example.org")
+            .unwrap()
+            .imported = false;
+    });
+    let spared = "team@ has no entry, and stays: no import has made it";
+    assert_eq!(
+        changes,
+        ["Removed ann@", "Deferred old@", "Changed @", spared]
+    );
+}
+
+#[test]
+fn a_deferral_ends_unless_an_entry_takes_its_address() {
+    let changes = mirror("back@ ben@", |inventory| {
+        inventory.mappings.clear();
+        inventory.deferred.extend(["back@", "gone@"].map(whole));
+    });
+    assert_eq!(changes, ["Removed gone@", "Added back@"]);
 }
 
 #[test]
@@ -76,18 +110,15 @@ fn a_skipped_line_keeps_its_entry() {
         "ann@ ann@, |/bin/x\nold@\nteam: ben\n@ nobody@",
         "target,alias\nann@,x@,old@\nx@,y@,team@\nx@,y@,@\nben@,ben@",
     ] {
-        let mut changes = mirror(text, |_, _| {});
-        changes.retain(|it| it.starts_with("Removed"));
+        let mut changes = mirror(text, |_| {});
+        changes.retain(|it| it.starts_with("Removed") || it.starts_with("Deferred"));
         assert_eq!(changes, [""; 0], "{text}");
     }
 }
 
 #[test]
 fn a_skipped_row_keeps_the_other_targets_of_its_entry() {
-    let changes = mirror(
-        "alias,target,active\nteam@,old@,n/a\nteam@,ben@,1",
-        |_, _| {},
-    );
+    let changes = mirror("alias,target,active\nteam@,old@,n/a\nteam@,ben@,1", |_| {});
     assert!(
         !changes.contains(&"Changed team@".to_owned()),
         "{changes:?}"
@@ -100,8 +131,8 @@ fn a_skipped_row_keeps_the_other_targets_of_its_entry() {
 
 #[test]
 fn managed_domains_renames_groups_and_switched_accounts_stay() {
-    let managed = mirror("ben@ ben@", |stored, _| {
-        stored.managed.insert("example.org".into());
+    let managed = mirror("ben@ ben@", |inventory| {
+        inventory.managed.insert("example.org".into());
     });
     let expected = "ann@ still forwards to ann@far.test, although no entry says so; LDAP or SCIM";
     assert!(
@@ -109,18 +140,26 @@ fn managed_domains_renames_groups_and_switched_accounts_stay() {
         "{managed:?}"
     );
 
-    let protect = |stored: &mut Mappings, inventory: &mut Inventory| {
-        stored.all.get_mut("old@example.org").unwrap().former = true;
-        stored.all.get_mut("team@example.org").unwrap().managed = true;
+    let protect = |inventory: &mut Inventory| {
+        inventory
+            .mappings
+            .get_mut("old@example.org")
+            .unwrap()
+            .former = true;
+        inventory
+            .mappings
+            .get_mut("team@example.org")
+            .unwrap()
+            .managed = true;
         inventory.split.insert("example.org".into());
         inventory.groups.insert("all@example.org".into());
     };
     let expected = [
-        "Removed @",
+        "Deferred @",
         "ann@ still forwards to ann@far.test, although no entry says so; the account is switched",
-        "old@ stays as it is: it is the old address of a renamed account or group",
-        "all@ stays as it is: it is a group",
         "the forwarding of ben@ differs, and stays: the account is switched",
+        "skipped: old@ stays as it is: it is the old address of a renamed account or group",
+        "skipped: all@ is a group",
     ];
     assert_eq!(
         mirror("old@ x@far.test\nall@ ann@\nben@ x@far.test", protect),
@@ -131,8 +170,8 @@ fn managed_domains_renames_groups_and_switched_accounts_stay() {
 
 #[test]
 fn in_csv_a_domain_stands_for_its_catch_all() {
-    let without_aliases = |stored: &mut Mappings, inventory: &mut Inventory| {
-        stored.all.clear();
+    let without_aliases = |inventory: &mut Inventory| {
+        inventory.mappings.clear();
         inventory.aliases.clear();
     };
     for text in [

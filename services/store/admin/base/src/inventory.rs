@@ -1,9 +1,10 @@
-//! `FindNames`: the directory's entries for the names of a file, without a listing.
+//! The directory's entries for the names of a list, without a listing. The planner gets its facts from here.
 
 use std::collections::BTreeMap;
 
+use postino_planner::Inventory;
 use postino_proto::admin::v1::{
-    AdministratorEntry, FindNamesRequest, FindNamesResponse, FoundDomain,
+    AdministratorEntry, FindNamesRequest, FindNamesResponse, FoundDomain, FoundForward,
 };
 use postino_proto::probe;
 use postino_proto::store::v1::AliasEntry;
@@ -12,16 +13,36 @@ use postino_store_db::{DbError, Family, Space};
 use postino_store_request::lookup::account_entry;
 use postino_store_state::model::directory::{self, DomainRow};
 use postino_store_state::model::{
-    Rows, aliases, grants, groups, leavers, organisations, split, targets,
+    Rows, aliases, domain_limits, domain_sending, grants, groups, leavers, organisations, split,
+    targets,
 };
 use prost::Message as _;
 use tonic::Status;
 
 const MAX_NAMES: usize = 1000;
-/// Bytes of aliases after which a response ends.
+/// Bytes of aliases and forwarding after which a response ends.
 const ALIAS_BYTES: usize = 512 << 10;
 
-pub(super) fn find(
+/// Adds what the directory has at a folded address, and the address's domain.
+pub fn load(
+    rows: &impl Rows,
+    space: Space,
+    inventory: &mut Inventory,
+    address: String,
+) -> Result<(), Status> {
+    let domain = postino_planner::domain_of(&address).to_owned();
+    let is_new = inventory.asked.insert(domain.clone());
+    let request = FindNamesRequest {
+        domains: Vec::from_iter(is_new.then_some(domain)),
+        addresses: vec![address],
+        administrators: false,
+    };
+    inventory.add(find(rows, space, &request)?);
+    Ok(())
+}
+
+/// Answers `FindNames`.
+pub fn find(
     rows: &impl Rows,
     space: Space,
     request: &FindNamesRequest,
@@ -33,9 +54,6 @@ pub(super) fn find(
     }
     if names.any(|name| name.contains('\0')) {
         return Err(Status::invalid_argument("a name is not valid"));
-    }
-    if !aliases::is_complete(rows, space).map_err(broken)? {
-        return Err(Status::unimplemented("the aliases are not indexed yet"));
     }
     read(rows, space, request).map_err(broken)
 }
@@ -65,16 +83,28 @@ fn read(
         let Some(row) = row else {
             continue;
         };
+        let gone_targets = targets::gone_addresses(rows, space, &row)?;
         if row.account == 0 {
+            let former = aliases::former_owner(rows, space, (domain, local_part))?;
+            found.former.extend(former.map(|_| address.clone()));
             let alias = AliasEntry {
-                gone_targets: targets::gone_addresses(rows, space, &row)?,
                 address: row.address,
                 targets: row.targets,
+                gone_targets,
             };
             bytes += alias.encoded_len();
             found.aliases.push(alias);
         } else if let Some(account) = account_entry(rows, space, row.account)? {
             found.accounts.push(account);
+            if row.forward.is_some() || !gone_targets.is_empty() {
+                let forward = FoundForward {
+                    address: row.address,
+                    forward: row.forward,
+                    gone_targets,
+                };
+                bytes += forward.encoded_len();
+                found.forwards.push(forward);
+            }
         } else if let Some(group) = groups::find(rows, space, row.account)? {
             found.groups.push(group.address);
         }
@@ -90,6 +120,7 @@ fn domain(rows: &impl Rows, space: Space, name: &str) -> Result<Option<FoundDoma
     let Some(row) = row else {
         return Ok(None);
     };
+    let (limits, usage) = domain_limits::find(rows, space, name)?.unzip();
     Ok(Some(FoundDomain {
         name: name.to_owned(),
         aliases: match row.alias_domains {
@@ -98,6 +129,9 @@ fn domain(rows: &impl Rows, space: Space, name: &str) -> Result<Option<FoundDoma
         },
         split: split::covering(rows, space, (name, &row.alias_of))?.is_some(),
         organisation: organisations::of_domain(rows, space, name)?,
+        send_only: domain_sending::covering(rows, space, (name, &row.alias_of))?.send_only,
+        limits,
+        accounts: usage.map_or(0, |it| it.accounts),
         alias_of: row.alias_of,
         suspended: row.suspended,
     }))

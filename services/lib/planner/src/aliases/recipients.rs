@@ -9,11 +9,10 @@ use postino_roster::{AliasEntry, AliasKind, is_internal_domain};
 use postino_types::{Domain, EmailAddress};
 
 use super::qualified;
-use crate::provision::inventory::{Inventory, key};
-use crate::provision::report::Report;
+use crate::{Inventory, Report, key};
 
 /// The entries that can be planned. The others go into the report.
-pub(in crate::provision) fn checked(
+pub(super) fn checked(
     mut entries: Vec<AliasEntry>,
     default_domain: Option<&Domain>,
     inventory: &Inventory,
@@ -45,7 +44,7 @@ pub(in crate::provision) fn checked(
                 let mut owners = entry.targets.iter().filter_map(|it| parsed(it));
                 owners.find_map(|owner| conflict(&name, &owner, inventory))
             }
-            _ if !inventory.accounts.contains_key(&name.folded()) => {
+            _ if !inventory.accounts.contains(&name.folded()) => {
                 Some("no such account; import the accounts first".to_owned())
             }
             // As in an export after `account switch`. The account's own forwarding stays.
@@ -78,7 +77,7 @@ pub(in crate::provision) fn checked(
 /// Why `name` cannot be a further address of `owner`.
 fn conflict(name: &EmailAddress, owner: &EmailAddress, inventory: &Inventory) -> Option<String> {
     let organisation = |it: &EmailAddress| inventory.organisations.get(it.domain().as_str());
-    if inventory.accounts.contains_key(&name.folded()) {
+    if inventory.accounts.contains(&name.folded()) {
         Some(format!(
             "it is an account, and cannot be an address of {owner}"
         ))
@@ -99,7 +98,7 @@ fn leads_to(target: &EmailAddress, account: &EmailAddress, inventory: &Inventory
     let domain = inventory.domain_aliases.get(target.domain().as_str());
     let behind = domain.map(|domain| format!("{}@{domain}", target.local().folded()));
     let is_taken =
-        |it: &String| inventory.accounts.contains_key(it) || inventory.aliases.contains_key(it);
+        |it: &String| inventory.accounts.contains(it) || inventory.aliases.contains_key(it);
     let address = behind.filter(|_| !is_taken(&written)).unwrap_or(written);
     let targets = inventory.aliases.get(&address).map(Vec::as_slice);
     address == own || matches!(targets, Some([only]) if key(only) == own)

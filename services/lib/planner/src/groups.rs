@@ -2,71 +2,47 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use postino_client::AdminClient;
-use postino_proto::admin::v1::{ChangeGroupRequest, GetGroupRequest, GetGroupResponse};
+use postino_proto::admin::v1::{ChangeGroupRequest, GetGroupResponse};
 use postino_proto::groups::MAX_NAMED_SENDERS;
 use postino_types::EmailAddress;
 
-use super::{Change, Outcome, Planner, Report, Step};
-use crate::AdminError;
-use crate::provision::inventory::{HOPS, key, same_targets};
-use crate::provision::manifest::{Group, display_name};
-use crate::served::first_few;
+use crate::inventory::same_targets;
+use crate::{
+    Change, Existing, Found, HOPS, Kind, Outcome, Planner, Refusal, Report, Step, Wanted,
+    first_few, key,
+};
 
-impl Planner<'_> {
-    /// The stored group, with all its members if the entry declares any. Empty for a new group.
-    pub(super) async fn stored_group(
-        &self,
-        entry: &Group,
-        admin: &AdminClient,
-    ) -> Result<GetGroupResponse, AdminError> {
-        let mut request = GetGroupRequest {
-            address: key(entry.address.get_ref()),
-            ..GetGroupRequest::default()
-        };
-        if !self.inventory.groups.contains(&request.address) {
-            return Ok(GetGroupResponse::default());
-        }
-        let mut all = admin.get_group(request.clone()).await?;
-        request.after = all.next.clone();
-        while entry.members.is_some() && !request.after.is_empty() {
-            let page = admin.get_group(request.clone()).await?;
-            all.members.extend(page.members);
-            request.after = page.next;
-        }
-        Ok(all)
-    }
-
-    /// Adds the group, or sets its name.
-    pub(super) fn group(
+impl Planner {
+    /// Adds a group, or sets its display name. `old` is empty for a new group.
+    pub fn group(
         &mut self,
         line: u64,
-        entry: &Group,
+        address: &str,
+        name: Option<String>,
         old: &GetGroupResponse,
-    ) -> Result<Step, String> {
-        let address = parse(entry.address.get_ref())?;
-        let (name, folded) = (address.to_string(), address.folded());
-        self.require_domain(address.domain())?;
-        self.declare(&name)?;
-        if self.inventory.accounts.contains_key(&folded)
-            || self.inventory.aliases.contains_key(&folded)
-        {
-            return Err(format!("{name} is an account or an alias"));
-        }
-        let shown = display_name(entry.name.as_deref())?;
+    ) -> Result<Step, Refusal> {
+        let mut wanted = Wanted::new(parse(address)?, Kind::Group);
+        wanted.name = name;
+        let found = old.group.as_ref().map_or(Found::Nothing, |old| {
+            Found::Existing(Existing {
+                address: old.address.clone(),
+                kind: Kind::Group,
+                name: old.name.clone(),
+                ..Existing::default()
+            })
+        });
+        let decision = self.decide(&wanted, &found)?;
+        let mut subject = format!("group {}", wanted.address);
+        subject.extend(wanted.name.iter().map(|it| format!(" ({it})")));
         Ok(Step {
             line,
-            outcome: match (&old.group, &shown) {
-                (None, _) => Outcome::Added,
-                (Some(old), Some(shown)) if old.name != *shown => Outcome::Changed,
-                _ => Outcome::Unchanged,
+            name: wanted.address.to_string(),
+            change: Change::Group(wanted.name),
+            outcome: match found {
+                Found::Existing(_) => Outcome::changed_if(decision.name.is_some()),
+                _ => Outcome::Added,
             },
-            subject: match &shown {
-                Some(shown) => format!("group {name} ({shown})"),
-                None => format!("group {name}"),
-            },
-            name,
-            change: Change::Group { name: shown },
+            subject,
         })
     }
 }
@@ -75,21 +51,23 @@ fn parse(text: &str) -> Result<EmailAddress, String> {
     text.parse().map_err(|error| format!("{text}: {error}"))
 }
 
-/// The directory as it will be after the file's other steps.
-pub(super) struct Directory<'a> {
-    planner: &'a Planner<'a>,
+/// Plans members and senders, in the directory as it will be after the file's other steps.
+#[derive(Debug)]
+pub struct Memberships<'a> {
+    planner: &'a Planner,
     /// The file's aliases.
     aliases: HashMap<String, Vec<String>>,
     /// The domains that have mailboxes on another server.
     split: HashSet<String>,
 }
 
-impl<'a> Directory<'a> {
-    pub(super) fn new<'s>(planner: &'a Planner<'a>, steps: impl Iterator<Item = &'s Step>) -> Self {
+impl<'a> Memberships<'a> {
+    /// `steps` are those of all other entries.
+    pub fn new(planner: &'a Planner, steps: &[Step]) -> Self {
         let (mut aliases, mut split) = (HashMap::new(), planner.inventory.split.clone());
         for step in steps {
             match &step.change {
-                Change::Alias { targets } => {
+                Change::Alias(targets) => {
                     aliases.insert(key(&step.name), targets.clone());
                 }
                 Change::Split | Change::SendOnly => {
@@ -115,9 +93,7 @@ impl<'a> Directory<'a> {
         let mut name = key(address);
         for _ in 0..HOPS {
             let targets = self.aliases.get(&name).or(inventory.aliases.get(&name));
-            let exists = declared.contains(&name)
-                || inventory.accounts.contains_key(&name)
-                || inventory.groups.contains(&name);
+            let exists = declared.contains(&name) || inventory.has(&name);
             name = match targets.map(Vec::as_slice) {
                 Some([target]) => key(target),
                 Some(_) => return None,
@@ -131,28 +107,28 @@ impl<'a> Directory<'a> {
         None
     }
 
-    /// Sets the members and the senders. `None` if the entry declares neither.
-    pub(super) fn membership(
+    /// Sets the members and the senders that the entry declares. `old` has all the group's members.
+    pub fn plan(
         &self,
-        line: u64,
-        entry: &Group,
+        (line, address): (u64, &str),
+        (members, senders): (Option<&[String]>, Option<&[String]>),
         old: &GetGroupResponse,
         report: &mut Report,
     ) -> Result<Option<Step>, String> {
-        if entry.members.is_none() && entry.senders.is_none() {
+        if members.is_none() && senders.is_none() {
             return Ok(None);
         }
-        let name = key(entry.address.get_ref());
+        let name = key(address);
         let mut request = ChangeGroupRequest {
             address: name.clone(),
             ..ChangeGroupRequest::default()
         };
-        if let Some(members) = &entry.members {
+        if let Some(members) = members {
             for why in self.members(members, old, &mut request)? {
                 report.warn(line, why);
             }
         }
-        if let Some(declared) = &entry.senders {
+        if let Some(declared) = senders {
             let removed = &self.planner.inventory.removed;
             let (gone, left): (Vec<String>, Vec<String>) = declared
                 .iter()
@@ -214,8 +190,8 @@ impl<'a> Directory<'a> {
                 ));
                 continue;
             }
-            let is_outside = self.planner.require_domain(domain).is_err()
-                || self.split.contains(domain.as_str());
+            let is_outside =
+                !self.planner.hosts(domain.as_str()) || self.split.contains(domain.as_str());
             let member = match self.holder(text) {
                 _ if present.contains(&name) => name,
                 Some(holder) if holder == request.address => {
@@ -269,15 +245,13 @@ fn senders_rule() -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use postino_proto::admin::v1::ListedMember;
 
     use super::*;
-    use crate::provision::inventory::Inventory;
-    use crate::provision::manifest::Manifest;
+    use crate::{Inventory, Source};
 
     /// The report for a group with the member ann, who was once called old, and the gone member cy.
+    /// `keys` is `members` or `senders`, followed by the list.
     fn plan(keys: &str) -> Result<(String, usize), String> {
         let mut inventory = Inventory::with_accounts(&["ann", "ben", "cy"]);
         let (ann, team) = ("ann@example.org".to_owned(), "team@example.org".to_owned());
@@ -285,11 +259,8 @@ mod tests {
             .aliases
             .insert("old@example.org".into(), vec![ann.clone()]);
         inventory.removed.insert("kim@example.org".into());
-        let planner = Planner {
-            inventory: &inventory,
-            directory: Path::new(""),
-            declared: HashSet::from([team]),
-        };
+        let mut planner = Planner::new(Source::Manifest, inventory);
+        planner.declare(&team).unwrap();
         let old = GetGroupResponse {
             members: vec![ListedMember {
                 address: ann,
@@ -298,10 +269,14 @@ mod tests {
             gone: vec!["cy@example.org".into()],
             ..GetGroupResponse::default()
         };
-        let text = format!("[[groups]]\naddress = 'team@'\n{keys}").replace("@'", "@example.org'");
-        let (manifest, mut report) = (Manifest::parse(&text)?, Report::new("entries", true));
-        let directory = Directory::new(&planner, std::iter::empty());
-        let step = directory.membership(1, &manifest.groups[0], &old, &mut report)?;
+        let whole = |it: &str| it.to_owned() + if it.ends_with('@') { "example.org" } else { "" };
+        let list = Vec::from_iter(keys.split(' ').skip(1).map(whole));
+        let declared = |name: &str| keys.starts_with(name).then_some(&list[..]);
+        let (lists, mut report) = (
+            (declared("members"), declared("senders")),
+            Report::new("entries", true),
+        );
+        let step = Memberships::new(&planner, &[]).plan((1, &team), lists, &old, &mut report)?;
         let subject = step.map(|it| it.subject).unwrap_or_default();
         let changes = subject
             .replace("example.org", "")
@@ -313,30 +288,26 @@ mod tests {
     fn a_group_gets_exactly_its_declared_members() {
         for (keys, changes, warnings) in [
             ("", "", 0),
-            ("members = ['Ann@']", "", 0),
-            ("members = ['old@']", "", 0),
-            ("members = ['ann@', 'cy@', 'typo@']", "", 2),
-            ("senders = ['ann@', 'kim@']", "; senders ann@", 1),
-            ("members = []", "; remove ann@", 0),
+            ("members Ann@", "", 0),
+            ("members old@", "", 0),
+            ("members ann@ cy@ typo@", "", 2),
+            ("senders ann@ kim@", "; senders ann@", 1),
+            ("members", "; remove ann@", 0),
             (
-                "members = ['ben@', 'BEN@', 'X@far.test']",
+                "members ben@ BEN@ X@far.test",
                 "; add X@far.test, ben@; remove ann@",
                 0,
             ),
-            (
-                "senders = ['members', 'old@']",
-                "; senders ann@, members",
-                0,
-            ),
+            ("senders members old@", "; senders ann@, members", 0),
         ] {
             assert_eq!(plan(keys), Ok((changes.to_owned(), warnings)), "{keys}");
         }
         for keys in [
-            "members = ['team@']",
-            "members = ['ann']",
-            "senders = []",
-            "senders = ['typo@']",
-            "senders = ['anyone', 'ann@']",
+            "members team@",
+            "members ann",
+            "senders",
+            "senders typo@",
+            "senders anyone ann@",
         ] {
             assert!(plan(keys).is_err(), "{keys}");
         }

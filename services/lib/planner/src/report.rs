@@ -1,4 +1,4 @@
-//! The result of an import or of `apply`, as text or JSON.
+//! What became of the entries of a file, or would in a dry run.
 
 use std::path::PathBuf;
 
@@ -7,73 +7,98 @@ use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-use crate::{AdminError, output};
-
 /// The next step after the connection was lost.
 const REPEAT: &str = "repeat the command once postino cluster status shows that the nodes are up";
 
 /// The effect of an entry on the system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Outcome {
+pub enum Outcome {
+    /// It is new.
     Added,
+    /// It existed, and differed.
     Changed,
+    /// It was in place.
     Unchanged,
+    /// The file lacks it.
     Removed,
+}
+
+impl Outcome {
+    /// Of something that exists.
+    pub fn changed_if(differs: bool) -> Self {
+        match differs {
+            true => Self::Changed,
+            false => Self::Unchanged,
+        }
+    }
 }
 
 /// An entry that is in place, or was removed.
 #[derive(Debug, Serialize)]
-pub(super) struct Item {
-    pub(super) line: u64,
-    pub(super) outcome: Outcome,
+pub struct Item {
+    /// 0 if it concerns no line.
+    pub line: u64,
+    /// The effect.
+    pub outcome: Outcome,
     /// Such as `account alice@example.org`.
-    pub(super) subject: String,
+    pub subject: String,
     /// What a rule does.
     #[serde(skip_serializing_if = "Option::is_none")]
-    effect: Option<String>,
+    pub effect: Option<String>,
 }
 
 /// A remark on a line of the file. It never quotes a field that may be a password.
 #[derive(Debug, Serialize)]
-pub(super) struct Note {
-    pub(super) line: u64,
-    pub(super) reason: String,
+pub struct Note {
+    /// 0 if it concerns no line.
+    pub line: u64,
+    /// The text.
+    pub reason: String,
 }
 
 /// Everything that the command tells.
 #[derive(Debug)]
-pub(super) struct Report {
+pub struct Report {
     /// The plural for the entries of the file.
     noun: &'static str,
-    pub(super) dry_run: bool,
-    pub(super) items: Vec<Item>,
-    pub(super) skipped: Vec<Note>,
-    pub(super) warnings: Vec<Note>,
+    /// Whether nothing is changed.
+    pub dry_run: bool,
+    /// The entries that are in place, or were removed.
+    pub items: Vec<Item>,
+    /// What was left behind, which makes the command fail.
+    pub skipped: Vec<Note>,
+    /// Guesses, and what an operator's decision keeps as it is.
+    pub warnings: Vec<Note>,
+    /// The entries that stop a manifest before any change.
+    pub invalid: Vec<Note>,
     /// Steps without a result, because the system became unreachable.
-    pub(super) unfinished: usize,
+    pub unfinished: usize,
     /// Where generated passwords were written.
-    pub(super) password_file: Option<PathBuf>,
+    pub password_file: Option<PathBuf>,
     /// Each of several files, with the number of lines before it. Lines are numbered through all files, and
     /// line 0 is in none.
-    pub(super) files: Vec<(String, u64)>,
+    pub files: Vec<(String, u64)>,
 }
 
 impl Report {
-    pub(super) fn new(noun: &'static str, dry_run: bool) -> Self {
+    /// An empty report. `noun` is the plural for the entries of the file.
+    pub fn new(noun: &'static str, dry_run: bool) -> Self {
         Self {
             noun,
             dry_run,
             items: Vec::new(),
             skipped: Vec::new(),
             warnings: Vec::new(),
+            invalid: Vec::new(),
             unfinished: 0,
             password_file: None,
             files: Vec::new(),
         }
     }
 
-    pub(super) fn record(&mut self, line: u64, outcome: Outcome, subject: String) {
+    /// Notes an entry that is in place, or was removed.
+    pub fn record(&mut self, line: u64, outcome: Outcome, subject: String) {
         self.items.push(Item {
             line,
             outcome,
@@ -82,7 +107,8 @@ impl Report {
         });
     }
 
-    pub(super) fn record_rule(&mut self, line: u64, outcome: Outcome, label: &str, effect: &str) {
+    /// Notes a mail flow rule that is in place.
+    pub fn record_rule(&mut self, line: u64, outcome: Outcome, label: &str, effect: &str) {
         self.items.push(Item {
             line,
             outcome,
@@ -92,17 +118,25 @@ impl Report {
     }
 
     /// Notes something that was left behind, which makes the command fail.
-    pub(super) fn skip(&mut self, line: u64, reason: impl Into<String>) {
+    pub fn skip(&mut self, line: u64, reason: impl Into<String>) {
         let reason = reason.into();
         self.skipped.push(Note { line, reason });
     }
 
-    pub(super) fn warn(&mut self, line: u64, reason: impl Into<String>) {
+    /// Notes an entry that stops a manifest.
+    pub fn reject(&mut self, line: u64, reason: impl Into<String>) {
+        let reason = reason.into();
+        self.invalid.push(Note { line, reason });
+    }
+
+    /// Notes something that does not make the command fail.
+    pub fn warn(&mut self, line: u64, reason: impl Into<String>) {
         let reason = reason.into();
         self.warnings.push(Note { line, reason });
     }
 
-    pub(super) fn add_notes(&mut self, notes: &Notes) {
+    /// Takes in the problems that reading the file has found.
+    pub fn add_notes(&mut self, notes: &Notes) {
         for problem in &notes.skipped {
             self.skip(problem.line, problem.for_command_line());
         }
@@ -120,7 +154,7 @@ impl Report {
     }
 
     /// A line as messages name it.
-    pub(super) fn place(&self, line: u64) -> String {
+    pub fn place(&self, line: u64) -> String {
         match self.locate(line) {
             (Some(file), line) => format!("line {line} of {file}"),
             (None, line) => format!("line {line}"),
@@ -134,7 +168,8 @@ impl Report {
             .count()
     }
 
-    fn verb(&self, outcome: Outcome) -> &'static str {
+    /// The word before an item.
+    pub fn verb(&self, outcome: Outcome) -> &'static str {
         match (outcome, self.dry_run) {
             (Outcome::Added, false) => "added",
             (Outcome::Added, true) => "would add",
@@ -146,7 +181,8 @@ impl Report {
         }
     }
 
-    fn summary(&self) -> String {
+    /// The numbers, on one line.
+    pub fn summary(&self) -> String {
         let (verb, added) = (self.verb(Outcome::Added), self.count(Outcome::Added));
         let noun = match (added, self.noun) {
             (1, "accounts") => "account",
@@ -168,57 +204,39 @@ impl Report {
         summary
     }
 
-    fn has_failed(&self) -> bool {
+    /// Whether anything was left behind.
+    pub fn has_failed(&self) -> bool {
         !self.skipped.is_empty() || self.unfinished > 0
     }
 
-    fn next(&self) -> Option<&'static str> {
+    /// What the operator should do now, if anything.
+    pub fn next(&self) -> Option<&'static str> {
         (self.unfinished > 0).then_some(REPEAT)
     }
 
-    /// Prints the report. Fails if anything was left behind.
-    pub(super) fn print(mut self, json: bool) -> Result<(), AdminError> {
+    /// Puts each list in the order of the file.
+    pub fn sort(&mut self) {
         self.items.sort_by_key(|item| item.line);
-        self.skipped.sort_by_key(|note| note.line);
-        self.warnings.sort_by_key(|note| note.line);
-        if self.has_failed() {
-            output::bad_news();
+        for notes in [&mut self.skipped, &mut self.warnings, &mut self.invalid] {
+            notes.sort_by_key(|note| note.line);
         }
-        for item in self.items.iter().filter(|_| !json) {
-            let subject = output::harmless(&item.subject);
-            let effect = item.effect.as_ref().map(|it| format!(": {it}"));
-            let (verb, effect) = (self.verb(item.outcome), effect.unwrap_or_default());
-            output::line(&format_args!("{verb} {subject}{effect}"));
-        }
-        for (kind, notes) in [("warning", &self.warnings), ("skipped", &self.skipped)] {
-            for Note { line, reason } in notes {
-                let text = match line {
-                    0 => reason.clone(),
-                    _ => format!("{}: {reason}", self.place(*line)),
-                };
-                output::aside(&format_args!(
-                    "postino: {kind}: {}",
-                    output::harmless(&text)
-                ));
-            }
-        }
-        match json {
-            true => output::streamed(&self),
-            false => output::line(&self.summary()),
-        }
-        if let Some(file) = self.password_file.as_ref().filter(|_| !json) {
-            let file = file.display();
-            output::line(&format_args!(
-                "the generated passwords are in {file}; hand them out, then delete the file"
-            ));
-        }
-        if let Some(next) = self.next() {
-            output::aside(&format_args!("      -> {next}"));
-        }
-        match self.has_failed() {
-            true => Err(AdminError::Shown),
-            false => Ok(()),
-        }
+    }
+}
+
+/// Lists up to four names in order, or else three and the number of the rest.
+pub fn first_few(names: &[String]) -> String {
+    let mut names = names.to_vec();
+    names.sort();
+    names.dedup();
+    let shown = if names.len() > 4 { 3 } else { names.len() };
+    some_of(&names[..shown], names.len())
+}
+
+/// Lists `names`, and counts the rest of `total`.
+pub fn some_of(names: &[String], total: usize) -> String {
+    match total.saturating_sub(names.len()) {
+        0 => names.join(", "),
+        more => format!("{} and {more} more", names.join(", ")),
     }
 }
 

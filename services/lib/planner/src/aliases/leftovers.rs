@@ -6,36 +6,33 @@ use postino_proto::admin::v1::AddressMapping;
 use postino_roster::{AliasEntry, AliasKind, alias_address, names_in};
 use postino_types::{Domain, EmailAddress};
 
-use super::{names, qualified};
-use crate::provision::alias_files::AliasFiles;
-use crate::provision::change::{Change, Step};
-use crate::provision::inventory::{Inventory, key};
-use crate::provision::mappings::{Mappings, SWITCHED};
-use crate::provision::report::{Outcome, Report};
+use super::{AliasTable, names, qualified, used_domains};
+use crate::inventory::{NOT_IMPORTED, SWITCHED, same_targets};
+use crate::{Change, Inventory, Outcome, Planner, Report, Step, domain_of, key};
 
-/// What the files say about names.
-pub(in crate::provision) struct Named<'a> {
-    default_domain: Option<&'a Domain>,
-    pub(in crate::provision) domains: BTreeSet<String>,
+/// What a table says about names.
+#[derive(Debug)]
+pub struct Named {
+    default_domain: Option<Domain>,
+    /// The domains that the table is the truth about. The inventory needs a listing of the hosted ones.
+    pub domains: BTreeSet<String>,
     /// The key of each entry's name, and whether its only target is the name itself.
     keys: HashMap<String, bool>,
     /// The words of the lines whose name is unknown.
     skipped: HashSet<String>,
 }
 
-impl<'a> Named<'a> {
-    pub(in crate::provision) fn of(
-        files: &AliasFiles,
-        default_domain: Option<&'a Domain>,
-        inventory: &Inventory,
-    ) -> Self {
+impl Named {
+    /// The inventory must have the table's domains.
+    pub fn of(files: &AliasTable, inventory: &Inventory) -> Self {
+        let default_domain = files.default_domain.as_ref();
         let mut named = Self {
-            default_domain,
+            default_domain: default_domain.cloned(),
             domains: BTreeSet::new(),
             keys: HashMap::new(),
             skipped: files.skipped_names.clone(),
         };
-        let used = files.used_domains();
+        let used = used_domains(&files.entries);
         let declared = |name: &str| {
             let domain = name.parse::<Domain>().ok();
             domain.filter(|it| inventory.hosts(it) || used.contains(it))
@@ -71,7 +68,7 @@ impl<'a> Named<'a> {
     }
 
     fn address(&self, name: &str) -> Option<(String, Domain)> {
-        alias_address(&qualified(name, self.default_domain)?).ok()
+        alias_address(&qualified(name, self.default_domain.as_ref())?).ok()
     }
 
     fn lacks(&self, key: &str, old: &AddressMapping) -> bool {
@@ -92,69 +89,88 @@ impl<'a> Named<'a> {
     }
 
     /// Without `--mirror`: names the mail that still leaves.
-    pub(in crate::provision) fn warn(
-        &self,
-        stored: &Mappings,
-        inventory: &Inventory,
-        report: &mut Report,
-    ) {
-        for (key, old) in stored.all.iter().filter(|(key, old)| self.lacks(key, old)) {
+    pub(super) fn warn(&self, inventory: &Inventory, report: &mut Report) {
+        for (key, old) in inventory
+            .mappings
+            .iter()
+            .filter(|(key, old)| self.lacks(key, old))
+        {
             if !old.outside.is_empty() {
-                let next = stored.protection(key, inventory);
+                let next = inventory.protection(key);
                 report.warn(
                     0,
                     still_forwards(old, next.unwrap_or("--mirror removes that")),
                 );
             }
         }
-        for domain in &stored.partial {
+        for domain in &inventory.partial {
             let why = "is too large to check for forwarding that has no entry; --mirror --dry-run lists it";
             report.warn(0, format!("{domain} {why}"));
         }
     }
 
     /// The removals. The inventory loses the removed aliases, and `entries` those that must not be planned.
-    pub(in crate::provision) fn removals(
+    pub(super) fn removals(
         &self,
         entries: &mut Vec<AliasEntry>,
-        stored: &Mappings,
-        inventory: &mut Inventory,
+        planner: &mut Planner,
         report: &mut Report,
     ) -> Vec<Step> {
+        let (inventory, defer) = (&mut planner.inventory, !planner.is_confirmed);
         let (mut steps, mut removed) = (Vec::new(), HashSet::new());
-        for (key, old) in stored.all.iter().filter(|(key, old)| self.lacks(key, old)) {
+        for (key, old) in inventory
+            .mappings
+            .iter()
+            .filter(|(key, old)| self.lacks(key, old))
+        {
             let skipped = self
                 .is_skipped(key)
                 .then_some("a skipped line may be its entry");
-            match stored.protection(key, inventory).or(skipped) {
+            match inventory.protection(key).or(skipped) {
                 Some(why) if !old.outside.is_empty() => report.warn(0, still_forwards(old, why)),
+                Some(why) if why == NOT_IMPORTED => {
+                    report.warn(0, format!("{} has no entry, and stays: {why}", old.address));
+                }
                 Some(_) => {}
                 None => {
-                    inventory.aliases.remove(key);
-                    removed.insert(key.as_str());
-                    steps.push(Step::removal(0, old));
+                    removed.insert(key.clone());
+                    steps.push(Step::removal(0, old, defer));
                 }
             }
+        }
+        inventory.aliases.retain(|key, _| !removed.contains(key));
+        let deferred = inventory.deferred.iter();
+        for name in deferred.filter(|it| !self.keys.contains_key(*it) && !self.is_skipped(it)) {
+            steps.push(Step {
+                line: 0,
+                name: name.clone(),
+                change: Change::RemoveAlias { defer: false },
+                outcome: Outcome::Removed,
+                subject: format!("deferral of {name}"),
+            });
         }
         entries.retain(|entry| {
             let Some((name, _)) = self.address(&entry.name) else {
                 return true;
             };
             let key = key(&name);
-            let why = match stored.all.get(&key) {
-                Some(old) if old.former => stored.protection(&key, inventory),
-                _ => inventory.groups.contains(&key).then_some("it is a group"),
+            let Some(old) = inventory.mappings.get(&key).filter(|it| it.former) else {
+                return !removed.contains(&key);
             };
-            if let Some(why) = why {
-                report.warn(entry.line, format!("{name} stays as it is: {why}"));
+            let why = inventory.protection(&key).unwrap_or_default();
+            let why = format!("{name} stays as it is: {why}");
+            // The alias fulfils an entry that leads to the renamed account, by either address.
+            match self.keys.get(&key) == Some(&true) || same_targets(&entry.targets, &old.targets) {
+                true => report.warn(entry.line, why),
+                false => report.skip(entry.line, why),
             }
-            why.is_none() && !removed.contains(key.as_str())
+            false
         });
         steps
     }
 
     /// Adapts the planned steps to the removals, which come first, and to switched accounts.
-    pub(in crate::provision) fn join(
+    pub(super) fn join(
         &self,
         mut removals: Vec<Step>,
         steps: Vec<Step>,
@@ -163,21 +179,18 @@ impl<'a> Named<'a> {
     ) -> Vec<Step> {
         let aliases = removals
             .iter()
-            .filter(|it| matches!(it.change, Change::RemoveAlias));
+            .filter(|it| matches!(it.change, Change::RemoveAlias { .. }));
         let removed: HashSet<String> = aliases.map(|it| key(&it.name)).collect();
         let is_set_aside = |target: &String| {
             let keys = target
-                .parse::<EmailAddress>()
-                .map(|it| inventory.candidates(&it));
-            keys.is_ok_and(|keys| {
-                keys.iter()
-                    .any(|it| !it.starts_with('@') && removed.contains(it))
-            })
+                .parse()
+                .map(|it: EmailAddress| inventory.holders(&it));
+            keys.is_ok_and(|keys| keys.iter().any(|it| removed.contains(it)))
         };
         let mut domain_aliases = HashSet::new();
         for mut step in steps {
             let own = key(&step.name);
-            if let Change::Alias { targets } | Change::Forward { targets, .. } = &step.change {
+            if let Change::Alias(targets) | Change::Forward { targets, .. } = &step.change {
                 // Without a skipped row, an account could lose its copy of forwarded mail.
                 if step.outcome == Outcome::Changed && self.is_skipped(&own) {
                     let why = "stays as it is: a skipped line may belong to its entry";
@@ -198,7 +211,7 @@ impl<'a> Named<'a> {
                     report.warn(step.line, why);
                     continue;
                 }
-            } else if matches!(step.change, Change::DomainAlias { .. }) {
+            } else if matches!(step.change, Change::DomainAlias(_)) {
                 domain_aliases.insert(step.name.clone());
             }
             removals.push(step);
@@ -215,7 +228,27 @@ impl<'a> Named<'a> {
                 report.warn(0, why);
             }
         }
+        leave_to_catch_alls(&mut removals, inventory);
         removals
+    }
+}
+
+/// A removed alias needs no deferral if the file's catch-all gives its mail to the same targets.
+fn leave_to_catch_alls(steps: &mut [Step], inventory: &Inventory) {
+    let mut catch_alls = HashMap::new();
+    for step in steps.iter() {
+        if let (Change::Alias(targets), Some(domain)) = (&step.change, step.name.strip_prefix('@'))
+        {
+            catch_alls.insert(domain.to_owned(), targets.clone());
+        }
+    }
+    for step in steps {
+        if let Change::RemoveAlias { defer } = &mut step.change
+            && let Some(targets) = catch_alls.get(domain_of(&step.name))
+            && let Some(old) = inventory.mappings.get(&key(&step.name))
+        {
+            *defer &= !same_targets(&old.targets, targets);
+        }
     }
 }
 

@@ -4,26 +4,22 @@ use std::collections::HashSet;
 
 use postino_types::EmailAddress;
 
-use super::change::{Change, Step};
-use super::inventory::{Inventory, key, same_targets};
-use super::report::{Outcome, Report};
+use crate::inventory::same_targets;
+use crate::{Change, Inventory, Outcome, Planner, Report, Step, key};
 
-/// Whether the alias or forwarding at the key `name` has lost this target.
-pub(super) fn has(inventory: &Inventory, name: &str, target: &str) -> bool {
-    let mut gone = inventory.gone_targets.get(name).into_iter().flatten();
-    gone.any(|it| key(it) == key(target))
+impl Planner {
+    /// Narrows the steps so that gone targets stay gone, except declared ones. Call it after all entries.
+    pub fn keep_gone_targets(&self, steps: &mut [Step], report: &mut Report) {
+        for step in steps {
+            keep(step, &self.inventory, &self.declared, report);
+        }
+    }
 }
 
-/// Narrows a step so that its gone targets stay gone, except those whose keys the file has `declared`.
-pub(super) fn keep(
-    step: &mut Step,
-    inventory: &Inventory,
-    declared: &HashSet<String>,
-    report: &mut Report,
-) {
+fn keep(step: &mut Step, inventory: &Inventory, declared: &HashSet<String>, report: &mut Report) {
     let name = key(&step.name);
     let (targets, live, command) = match &step.change {
-        Change::Alias { targets } => (targets, inventory.aliases.get(&name), "alias member add"),
+        Change::Alias(targets) => (targets, inventory.aliases.get(&name), "alias member add"),
         Change::Forward { targets, .. } => {
             let live = inventory.forwards.get(&name).map(|it| &it.targets);
             (targets, live, "account forward set")
