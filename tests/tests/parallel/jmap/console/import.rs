@@ -127,5 +127,14 @@ async fn batches_report_each_line_once() -> Result<()> {
         bench.alice.get("/domains/example.org").await?["accounts"],
         54
     );
+
+    // A preview stops at the domain's account limit, as the import would.
+    let limit = ["domain", "limits", "example.org", "--accounts", "55"];
+    bench.postino.done(&limit).await?;
+    let file = "email,password\nlast@example.org,\nover@example.org,\n";
+    let options = json!({"generatePasswords": true, "dryRun": true});
+    let preview = import(&bench.alice, file, options).await?;
+    assert_eq!(lines(&preview["accounts"]), [2], "{preview}");
+    assert!(text(&preview["skipped"][0]["reason"])?.contains("account limit of 55"));
     Ok(())
 }

@@ -6,7 +6,8 @@ mod sql;
 use anyhow::{Result, ensure};
 use postino_tests::imap::Imap;
 use postino_tests::program::{Output, run_with};
-use postino_tests::{PASSWORD, Postino, process};
+use postino_tests::smtp::Smtp;
+use postino_tests::{BOB, PASSWORD, Postino, process};
 use serde_json::{Value, json};
 
 /// Writes a file beside the data directory, and returns its path.
@@ -61,6 +62,7 @@ async fn mirrored_files_become_the_truth_within_bounds() -> Result<()> {
         Box::pin(changes_in_postino_stay(&postino)),
         Box::pin(doubtful_files_remove_nothing(&postino)),
         Box::pin(targets_at_other_servers_stay(&postino)),
+        Box::pin(a_cut_file_bounces_no_mail(&postino)),
     )?;
     Ok(())
 }
@@ -135,6 +137,48 @@ async fn targets_at_other_servers_stay(postino: &Postino) -> Result<()> {
         "only if it has an address route",
     ];
     expect(postino, "alias import ~/sent --mirror --yes", 0, &parts).await
+}
+
+/// The reply codes to RCPT for local parts in cut.test.
+async fn replies<const N: usize>(postino: &Postino, names: [&str; N]) -> Result<[u16; N]> {
+    let (mut smtp, mut codes) = (Smtp::greet(postino.smtp()).await?, [0; N]);
+    smtp.expect("MAIL FROM:<x@far.test>", 250).await?;
+    for (code, name) in codes.iter_mut().zip(names) {
+        *code = smtp
+            .command(&format!("RCPT TO:<{name}@cut.test>"))
+            .await?
+            .code;
+    }
+    Ok(codes)
+}
+
+async fn a_cut_file_bounces_no_mail(postino: &Postino) -> Result<()> {
+    let first = format!("cut.test anything\na@cut.test {BOB}\n");
+    let rest = format!("b@cut.test {BOB}\nc@cut.test x@far.test\n");
+    write(postino, "whole", &format!("{first}{rest}"))?;
+    write(postino, "start", &first)?;
+    expect(postino, "alias import ~/whole", 0, &[]).await?;
+    expect(postino, &format!("alias add own@cut.test {BOB}"), 0, &[]).await?;
+    let mirror = "alias import ~/start --mirror";
+    let parts = [
+        "removed 2",
+        "own@cut.test has no entry, and stays",
+        "deferred for five days",
+    ];
+    expect(postino, mirror, 0, &parts).await?;
+    let codes = replies(postino, ["a", "b", "b+tag", "c", "own"]).await?;
+    assert_eq!(codes, [250, 451, 451, 451, 250]);
+    let shown = command(postino, "address show b@cut.test").await?;
+    ensure!(shown.text().contains("deferred"), "{shown:?}");
+
+    // The whole file brings them back, and marks them again.
+    expect(postino, "alias import ~/whole --mirror", 0, &["added 2"]).await?;
+    assert_eq!(replies(postino, ["b"]).await?, [250]);
+    expect(postino, mirror, 0, &["removed 2"]).await?;
+    let parts = ["removed deferral of b@cut.test"];
+    expect(postino, &format!("{mirror} --yes"), 0, &parts).await?;
+    assert_eq!(replies(postino, ["b", "c", "own"]).await?, [550, 550, 250]);
+    Ok(())
 }
 
 async fn doubtful_files_remove_nothing(postino: &Postino) -> Result<()> {
