@@ -37,7 +37,7 @@ pub(super) fn empty(file: &Path, cause: Option<String>) -> AdminError {
     ))
 }
 
-/// Asks on a terminal. Elsewhere, fails if most of the `existing` entries would go, where that can happen.
+/// Asks on a terminal. Elsewhere, fails if most of the `existing` entries would go. `None` allows any number.
 pub(super) fn confirm_removals(
     target: &Target,
     steps: &[Step],

@@ -215,8 +215,10 @@ mod tests {
 
     /// The outcomes of the steps, and the report.
     fn plan(source: Source, text: &str, inventory: Inventory) -> (Vec<Outcome>, Report) {
-        let mut options = AccountOptions::default();
-        options.generate_passwords = true;
+        let options = AccountOptions {
+            generate_passwords: true,
+            ..AccountOptions::default()
+        };
         let file = read_accounts(text.as_bytes(), &options, &|_| true).unwrap();
         let (mut planner, mut report) = (
             Planner::new(source, inventory),
