@@ -5,6 +5,7 @@ import contextlib
 import os
 import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 import time
@@ -66,6 +67,17 @@ class Lab(contextlib.ExitStack):
         library = self.directory / f"{name}.so"
         run("cc", "-std=c23", "-O1", "-shared", "-fPIC", "-o", library, Path(__file__).with_name(f"{name}.c"))
         return library
+
+    def server_tls(self, *hosts: str) -> ssl.SSLContext:
+        """Creates a self-signed certificate for the hosts, in HOST.pem and HOST.key of the first one."""
+        key, certificate = (self.directory / f"{hosts[0]}.{ending}" for ending in ("key", "pem"))
+        flags = ["-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={hosts[0]}"]
+        names = ",".join(f"DNS:{host}" for host in hosts)
+        flags += ["-addext", f"subjectAltName={names}", "-addext", "basicConstraints=CA:FALSE"]
+        run("openssl", "req", *flags, "-keyout", key, "-out", certificate)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
+        return context
 
     def start(self, name: str, *command: str | Path) -> int:
         """Starts a process whose output goes to NAME.log. Returns its pid."""

@@ -15,7 +15,6 @@ import asyncio
 import contextlib
 import resource
 import signal
-import ssl
 import time
 from collections import ChainMap, defaultdict
 from collections.abc import Callable
@@ -35,15 +34,6 @@ from worlds_verdict import INTENDED, LENGTH, Case, History, Tally
 WARM_UP = 5
 
 
-def server_tls(lab: Lab) -> ssl.SSLContext:
-    key, certificate = lab.directory / "mx.key", lab.directory / "mx.pem"
-    flags = ["-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=mx.test"]
-    run("openssl", "req", *flags, "-keyout", key, "-out", certificate)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificate, key)
-    return context
-
-
 def cpu_ticks() -> tuple[int, int]:
     """The machine's idle and total CPU time."""
     ticks = [int(word) for word in Path("/proc/stat").read_text().split()[1:9]]
@@ -53,7 +43,7 @@ def cpu_ticks() -> tuple[int, int]:
 class Bench:
     def __init__(self, lab: Lab, worlds: list[World], options: argparse.Namespace) -> None:
         self.worlds, self.options = worlds, options
-        self.names, self.tls = NameServer(), server_tls(lab)
+        self.names, self.tls = NameServer(), lab.server_tls("mx.test")
         self.stall = 0.0
         self.postfix = Postfix(lab)
         self.postino = Postino(lab, [sender for world in worlds for sender in world.senders], options.set)

@@ -2,13 +2,14 @@
 
 import asyncio
 import contextlib
+import ipaddress
 import socket
 import struct
 from collections.abc import Callable
 
-from worlds_model import DnsFault, Site, State
+from worlds_model import DnsFault, Host, Site, State
 
-TYPES = {"A": 1, "CNAME": 5, "SOA": 6, "MX": 15, "TXT": 16, "AAAA": 28, "TLSA": 52}
+TYPES = {"A": 1, "CNAME": 5, "SOA": 6, "PTR": 12, "MX": 15, "TXT": 16, "AAAA": 28, "TLSA": 52}
 CODES = {"SERVFAIL": 2, "NXDOMAIN": 3, "REFUSED": 5}
 RESPONSE, TRUNCATED = 0x8180, 0x0200
 TTL, SLOW = 10, 0.6
@@ -45,6 +46,10 @@ class NameServer:
             add(name, "A", address)
             if name != host.name:
                 add(host.name, "A", record(host.name, "CNAME", encoded(name)), address)
+
+    def publish_reverse(self, host: Host) -> None:
+        name = ipaddress.ip_address(host.address).reverse_pointer
+        self.names[name] = {TYPES["PTR"]: [record(name, "PTR", encoded(host.name))]}
 
     def effect(self, name: str, kind: int) -> str:
         for fault, clock in self.faults:

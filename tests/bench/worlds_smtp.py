@@ -28,6 +28,7 @@ class Event:
     envelope: Envelope
     reply: str
     fault: Fault | None = None
+    is_encrypted: bool = False
 
     def __str__(self) -> str:
         stage = self.fault.stage if self.fault else Stage.DOT
@@ -46,10 +47,12 @@ class Receiver:
         self.first_seen: dict[tuple[str, str], float] = {}
         self.used_until: dict[tuple[Fault, str], float] = defaultdict(float)
 
-    async def listen(self, stack: contextlib.ExitStack, port: int) -> None:
+    async def listen(self, stack: contextlib.ExitStack, port: int, *, implicit_tls: bool = False) -> None:
+        tls = self.tls if implicit_tls else None
         for host in self.site.hosts:
             if host.state == State.UP:
-                stack.callback((await asyncio.start_server(partial(self.serve, host), host.address, port)).close)
+                server = await asyncio.start_server(partial(self.serve, host), host.address, port, ssl=tls)
+                stack.callback(server.close)
             elif host.state == State.DROPS:
                 # Linux drops a SYN while the accept queue is full.
                 stack.enter_context(socket.create_server((host.address, port), backlog=0))
@@ -106,7 +109,9 @@ class Session:
         self.messages = self.errors = 0
 
     def note(self, envelope: Envelope, reply: str, fault: Fault | None = None) -> None:
-        self.receiver.events.append(Event(self.receiver.clock(), self.host, self.number, envelope, reply, fault))
+        is_encrypted = self.writer.get_extra_info("ssl_object") is not None
+        event = Event(self.receiver.clock(), self.host, self.number, envelope, reply, fault, is_encrypted)
+        self.receiver.events.append(event)
 
     async def send(self, reply: str) -> None:
         if self.writer.is_closing():
@@ -142,9 +147,10 @@ class Session:
         return passes
 
     async def command(self, line: str) -> None:
-        address = line.partition("<")[2].partition(">")[0]
+        address = line.partition("<")[2].partition(">")[0] or "<>"
         match line[:4].upper():
-            case "EHLO":
+            # LMTP works with one recipient for each message.
+            case "EHLO" | "LHLO":
                 lines = "".join(f"250-{text}\r\n" for text in [self.host.name, *self.extensions])
                 await self.answer(Stage.EHLO, f"{lines}250 SIZE")
             case "HELO":
@@ -175,7 +181,7 @@ class Session:
     async def content(self) -> None:
         """Keeps only a message that it answers with 250, so no fault justifies a second copy."""
         text = (await self.reader.readuntil(b"\r\n.\r\n")).decode()
-        envelope = replace(self.envelope, message=re.findall(r"\nMessage-ID: <(\w+)@", text)[0])
+        envelope = replace(self.envelope, message=re.findall(r"(?i)\nMessage-ID:\s+<([^@]+)@", text)[0])
         self.envelope = Envelope()
         if await self.passes(Stage.DOT, envelope):
             self.messages += 1

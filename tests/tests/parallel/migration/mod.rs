@@ -1,6 +1,7 @@
 //! Migration from other servers: accounts, mail files and live IMAP servers.
 
 mod accounts;
+mod advice;
 mod cyrus;
 pub(crate) mod dovecot;
 mod exports;

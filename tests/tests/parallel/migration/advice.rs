@@ -1,0 +1,20 @@
+//! The advice of `migrate check` against the real Postfix. `tests/bench/advice.py` does the work.
+
+use anyhow::Result;
+use postino_tests::{needs, process, program};
+
+/// The seeds of `advice_generator.py`.
+const SEEDS: [&str; 5] = ["1", "7", "10", "14", "38"];
+
+#[tokio::test]
+async fn postino_with_the_advice_treats_mail_as_postfix_does() -> Result<()> {
+    needs::require("root namespaces iproute2 openssl postfix dovecot-imapd dovecot-lmtpd")?;
+    let script = process::top().join("tests/bench/advice.py");
+    let script = script.display().to_string();
+    let binary = process::binary()?.display().to_string();
+    let mut arguments = vec!["-B", script.as_str(), binary.as_str()];
+    arguments.extend(["--count", "1", "--seed"]);
+    arguments.extend(SEEDS);
+    program::run("python3", &arguments).await?.success()?;
+    Ok(())
+}
