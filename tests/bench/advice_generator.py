@@ -53,8 +53,8 @@ class Generator:
 
     def configuration(self) -> Configuration:
         self.set("myhostname", HOSTNAME)
-        self.set("compatibility_level", "3.6", "3.6", "2", chance=0.95)
-        self.set("recipient_delimiter", "+", "+", "+", "+-", "-", chance=0.85)
+        self.set("compatibility_level", "3.6", "3.6", "2", chance=0.97)
+        self.set("recipient_delimiter", *["+"] * 20, *["+-"] * 4, "-", chance=0.96)
         self.system_users() if self.chance(0.35) else self.virtual_users()
         self.virtual_aliases()
         self.relaying()
@@ -83,11 +83,13 @@ class Generator:
         self.set("virtual_mailbox_maps", self.table("mailboxes", *(f"{it} OK" for it in addresses)))
         self.set("virtual_transport", LMTP)
         self.set("mydestination", "localhost", "", "$myhostname, localhost", chance=0.9)
-        self.set("myorigin", "$mydomain", chance=0.5)
+        self.set(
+            "myorigin", "$mydomain", chance=0.1 if self.drawn.main.get("mydestination", "$").startswith("$") else 0.5
+        )
         self.set("alias_maps", "")
 
     def virtual_aliases(self) -> None:
-        if not self.chance(0.75):
+        if not self.chance(0.85 if "virtual_mailbox_maps" in self.drawn.main else 0.2):
             return
         lines = ["sales@example.org ann@example.org"]
         lines += self.some(
@@ -105,13 +107,14 @@ class Generator:
             lines += [self.random.choice(["info@example.net bob@example.org", "@example.net @example.org"])]
             if not self.set("virtual_alias_domains", "example.net", chance=0.7):
                 lines += ["example.net anything"]
+        self.set("propagate_unmatched_extensions", "canonical", chance=0.3)
         tables = [self.table("virtual", *lines)]
         if self.chance(0.3):
             tables += [self.table("virtual2", "sales@example.org bob@example.org", "shop@example.org bob@example.org")]
         self.set("virtual_alias_maps", ", ".join(tables))
 
     def relaying(self) -> None:
-        networks = [LOCAL_NETWORKS] * 5 + ["127.0.0.1", f"{LOCAL_NETWORKS} {OFFICE_NETWORK}"]
+        networks = [LOCAL_NETWORKS] * 14 + ["127.0.0.1", f"{LOCAL_NETWORKS} {OFFICE_NETWORK}"]
         if not self.set("mynetworks", *networks, chance=0.9):
             self.set("mynetworks_style", "host", chance=0.5)
         if self.set("relay_domains", "relayed.test", chance=0.3):
@@ -120,7 +123,7 @@ class Generator:
             self.set("parent_domain_matches_subdomains", "", "smtpd_access_maps", chance=0.25)
 
     def restrictions(self) -> None:
-        usual = [f"{PERMITS},defer_unauth_destination", f"{PERMITS},reject_unauth_destination"] * 5
+        usual = [f"{PERMITS},defer_unauth_destination", f"{PERMITS},reject_unauth_destination"] * 15
         rare = ["permit_sasl_authenticated,reject_unauth_destination", "permit_mynetworks,reject_unauth_destination"]
         # Without a compatibility level, the default is empty, and Postfix refuses to serve.
         chance = 0.8 if "compatibility_level" in self.drawn.main else 1
@@ -133,60 +136,61 @@ class Generator:
         }
         for stage, words in tests.items():
             lists = [f"{PERMITS},{word}" for word in words] * 3 + words
-            self.set(f"smtpd_{stage}_restrictions", *lists, chance=0.2 if stage in ("sender", "recipient") else 0.08)
+            self.set(f"smtpd_{stage}_restrictions", *lists, chance=0.12 if stage in ("sender", "recipient") else 0.04)
         self.set("smtpd_helo_required", "yes", chance=0.2)
-        self.set("smtpd_reject_unlisted_sender", "yes", chance=0.04)
+        self.set("smtpd_reject_unlisted_sender", "yes", chance=0.02)
 
     def next_hops(self) -> None:
         hop = self.random.choice(["provider.test", "provider.test", "selfsigned-provider.test", "plain-provider.test"])
-        has_relay_host = self.set("relayhost", *[f"[mx.{hop}]"] * 4, *[f"[mx.{hop}]:587"] * 2, hop, chance=0.45)
+        has_relay_host = self.set("relayhost", *[f"[mx.{hop}]"] * 10, *[f"[mx.{hop}]:587"] * 5, hop, chance=0.45)
         strict = ["encrypt", "encrypt", "verify", "secure", "dane-only"]
         if has_relay_host and "plain" not in hop and self.chance(0.15):
             self.set("relayhost", f"[mx.{hop}]:465")
             self.set("smtp_tls_wrappermode", "yes")
             self.set("smtp_tls_security_level", "encrypt", "secure")
-        elif self.chance(0.25 if has_relay_host else 0.1):
+        elif self.chance(0.25 if has_relay_host else 0.04):
             self.set(self.random.choice(["smtp_enforce_tls", "smtp_enforce_tls", "smtp_use_tls"]), "yes")
-        elif not self.set("smtp_tls_security_level", *strict, chance=0.45 if has_relay_host else 0.05):
-            self.set("smtp_tls_security_level", *["may"] * 6, "dane", "none", chance=0.85)
+        elif not self.set("smtp_tls_security_level", *strict, chance=0.45 if has_relay_host else 0.02):
+            self.set("smtp_tls_security_level", *["may"] * 16, "dane", "none", chance=0.85)
         if self.drawn.main.get("smtp_tls_security_level", "").startswith("dane"):
             self.set("smtp_dns_support_level", "dnssec")
         self.set("smtp_tls_CAfile", "/etc/ssl/certs/ca-certificates.crt", chance=0.9)
-        if self.chance(0.06):
+        if self.chance(0.03):
             self.set("smtp_tls_policy_maps", self.table("tls_policy", "plain.test encrypt", "selfsigned.test secure"))
-        if self.chance(0.08):
+        if self.chance(0.04):
             lines = [f"{domain} smtp:[mx.provider.test]" for domain in ("routed.test", "relayed.test")]
             self.set("transport_maps", self.table("transport", *lines))
-        self.set("default_transport", "smtp", "smtp:[mx.provider.test]", chance=0.04)
-        self.set("relay_transport", "relay", "relay:[mx.provider.test]", chance=0.04)
+        self.set("default_transport", "smtp", "smtp:[mx.provider.test]", chance=0.02)
+        self.set("relay_transport", "relay", "relay:[mx.provider.test]", chance=0.02)
 
     def server_tls(self) -> None:
         self.set("smtpd_tls_cert_file", f"{DIRECTORY}/{HOSTNAME}.pem")
         self.set("smtpd_tls_key_file", f"{DIRECTORY}/{HOSTNAME}.key")
-        if not self.set("smtpd_tls_security_level", *["may"] * 20, "encrypt", chance=0.85):
-            self.set(self.random.choice(["smtpd_use_tls"] * 4 + ["smtpd_enforce_tls"]), "yes")
-        self.set("smtpd_tls_auth_only", "yes", "yes", "no", chance=0.5)
-        self.set("smtpd_tls_protocols", ">=TLSv1.2", ">=TLSv1.2", ">=TLSv1", ">=TLSv1.3", chance=0.3)
-        if self.set("smtpd_tls_mandatory_protocols", ">=TLSv1.2", "!SSLv2, !SSLv3", ">=TLSv1", chance=0.3):
-            # OpenSSL 3 needs this for TLS 1.0.
-            self.set("tls_medium_cipherlist", "DEFAULT:@SECLEVEL=0", chance=0.5)
+        if not self.set("smtpd_tls_security_level", *["may"] * 40, "encrypt", chance=0.85):
+            self.set(self.random.choice(["smtpd_use_tls"] * 9 + ["smtpd_enforce_tls"]), "yes")
+        self.set("smtpd_tls_auth_only", *["yes"] * 4, "no", chance=0.6)
+        self.set("smtpd_tls_protocols", *[">=TLSv1.2"] * 8, ">=TLSv1", ">=TLSv1.3", chance=0.2)
+        self.set("smtpd_tls_mandatory_protocols", *[">=TLSv1.2"] * 6, "!SSLv2, !SSLv3", ">=TLSv1", chance=0.25)
 
     def listeners(self) -> None:
         self.set("smtpd_sasl_type", "dovecot")
         self.set("smtpd_sasl_path", f"inet:127.0.0.1:{SASL_PORT}")
-        self.set("smtpd_sasl_auth_enable", "yes", chance=0.08)
-        for service in ["submission", *self.some(0.35, "submissions")]:
+        self.set("smtpd_sasl_auth_enable", "yes", chance=0.04)
+        for service in ["submission", *self.some(0.35, "submissions")] if self.chance(0.8) else []:
             overrides = self.drawn.services[service] = {"smtpd_sasl_auth_enable": "yes"}
             if service == "submissions":
                 overrides["smtpd_tls_wrappermode"] = "yes"
             else:
-                self.set("smtpd_tls_security_level", *["encrypt"] * 3, "may", chance=0.9, into=overrides)
+                self.set("smtpd_tls_security_level", *["encrypt"] * 8, "may", chance=0.95, into=overrides)
             stage = self.random.choice(["client", "relay", "recipient"])
-            lists = ["permit_sasl_authenticated,reject"] * 5 + [f"{PERMITS},reject"]
-            self.set(f"smtpd_{stage}_restrictions", *lists, chance=0.9, into=overrides)
-            self.set("smtpd_client_restrictions", "permit_mynetworks,reject", chance=0.08, into=overrides)
-            self.set("smtpd_sender_restrictions", "", "reject_sender_login_mismatch", chance=0.1, into=overrides)
-        if self.chance(0.12):
+            lists = ["permit_sasl_authenticated,reject"] * 20 + [f"{PERMITS},reject"]
+            self.set(f"smtpd_{stage}_restrictions", *lists, chance=0.97, into=overrides)
+            self.set("smtpd_client_restrictions", "permit_mynetworks,reject", chance=0.05, into=overrides)
+            self.set("smtpd_sender_restrictions", "", chance=0.1, into=overrides)
+            if self.set("smtpd_sender_restrictions", "reject_sender_login_mismatch", chance=0.05, into=overrides):
+                owner = f"ann@example.org {self.drawn.users['ann']}"
+                self.set("smtpd_sender_login_maps", self.table("senders", owner), chance=0.8)
+        if self.chance(0.06):
             overrides = self.drawn.services["2525"] = {"mynetworks": OFFICE_NETWORK}
             self.set("smtpd_relay_restrictions", "permit_mynetworks,reject", into=overrides)
             self.set("content_filter", "", chance=0.7, into=overrides)

@@ -72,13 +72,14 @@ class Outcome:
     def __str__(self) -> str:
         if not self.is_accepted:
             return f"refuses: {self.refusal}"
-        return f"delivers to {', '.join(map(str, sorted(self.deliveries))) or 'unknown'}"
+        return f"delivers to {', '.join(map(str, sorted(self.deliveries))) or 'nobody'}"
 
 
 def probes(configuration: Configuration, seed: int) -> list[Probe]:
     """Varies one thing at a time from an outsider's message and a user's, and then adds random combinations."""
     inbound, submitted = Probe(), Probe(port=587, logs_in=True, sender=USER, recipient=REMOTE)
-    chosen = [replace(inbound, recipient=it) for it in INBOUND] + [replace(submitted, recipient=it) for it in OUTBOUND]
+    outbound = submitted if "submission" in configuration.services else Probe(LOOPBACK, sender=USER)
+    chosen = [replace(inbound, recipient=it) for it in INBOUND] + [replace(outbound, recipient=it) for it in OUTBOUND]
     chosen += [replace(inbound, sender=it) for it in ["", USER, *ODD_SENDERS]]
     chosen += [replace(inbound, helo=it) for it in ODD_HELOS] + [replace(inbound, client=NAMELESS)]
     chosen += [replace(submitted, sender=STRANGER), Probe(LOOPBACK, recipient=REMOTE)]
@@ -90,7 +91,7 @@ def probes(configuration: Configuration, seed: int) -> list[Probe]:
     for _ in range(10):
         session = (choice(clients), choice(ports), choice([Tls.NONE, Tls.CURRENT]), choice([False, True]))
         chosen.append(Probe(*session, USER, choice(INBOUND + OUTBOUND)))
-    return [it for it in dict.fromkeys(chosen) if (it.port, it.tls) != (465, Tls.NONE)]
+    return [it for it in dict.fromkeys(chosen) if it.port in ports and (it.port, it.tls) != (465, Tls.NONE)]
 
 
 def client_tls(tls: Tls) -> ssl.SSLContext:

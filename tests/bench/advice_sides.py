@@ -39,6 +39,7 @@ POSTINO_LAB = [
     "store.shards=1",
     'auth.argon2={memory="8 KiB", passes=1}',
 ]
+ADDS_DOMAIN = re.compile(r"postino domain (alias )?add [a-z. ]+")
 
 
 @dataclass(frozen=True)
@@ -148,10 +149,11 @@ class Postino:
 
     def __init__(self, lab: Lab, binary: Path, findings: list[Finding], users: dict[str, str]) -> None:
         self.lab, self.binary, self.data = lab, binary, lab.directory / "data"
-        self.advice = [it for it in findings if not it.needs_decision]
-        text = "".join(f"{line}\n" for line in dict.fromkeys(line for it in self.advice for line in it.settings))
+        lines = dict.fromkeys(line for it in findings if not it.needs_decision for line in it.settings)
+        text = "".join(f"{line}\n" for line in lines)
         self.settings = tomllib.loads(text)
-        flags = ["--config", lab.write("postino.toml", text), *(word for it in POSTINO_LAB for word in ("--set", it))]
+        own = [it for it in POSTINO_LAB if f"{it.partition('=')[0]} =" not in text]
+        flags = ["--config", lab.write("postino.toml", text), *(word for it in own for word in ("--set", it))]
         roles = "store,routing,queue,ingress,access"
         lab.start("postino", binary, "serve", "--roles", roles, "--data", self.data, *flags)
         try:
@@ -163,7 +165,7 @@ class Postino:
         self.accounts = {name: it if "@" in it else f"{name}@{self.domain}" for name, it in users.items()}
         # The output of each command that has failed.
         self.complaints: list[str] = []
-        self.follow_commands()
+        self.follow_commands(findings)
 
     def command(self, *words: str | Path) -> str:
         return run(self.binary, *words, "--data", self.data)
@@ -176,9 +178,14 @@ class Postino:
         found = re.findall(r"--domain ([a-z][a-z.]+[a-z])", everything) + re.findall(r"domain add (\S+)", destinations)
         return next(iter(found), HOSTNAME)
 
-    def follow_commands(self) -> None:
-        """Adds domains, then accounts, then the rest. Every move imports accounts, whether or not it is advised."""
-        lines = dict.fromkeys(line for it in self.advice for line in it.commands if " account import " not in line)
+    def follow_commands(self, findings: list[Finding]) -> None:
+        """Adds domains, then accounts, then the rest. Every move needs the first two, whatever is decided."""
+        lines = dict.fromkeys(
+            line
+            for it in findings
+            for line in it.commands
+            if " account import " not in line and (not it.needs_decision or ADDS_DOMAIN.fullmatch(line))
+        )
         commands = [shlex.split(line.replace("--domain DOMAIN", f"--domain {self.domain}"))[1:] for line in lines]
         accounts = "".join(f"{address}:{{PLAIN}}{PASSWORD}\n" for address in self.accounts.values())
         commands.append(["account", "import", str(self.lab.write("users", accounts))])
@@ -188,7 +195,9 @@ class Postino:
             try:
                 self.command(*words)
             except SystemExit as failure:
-                self.complaints.append(str(failure))
+                # An import also names the entries that Postfix never reaches. The probes show whether one matters.
+                if "postino: skipped: " not in str(failure):
+                    self.complaints.append(str(failure))
 
     def listener(self, probe: Probe, relaying: set[tuple[str, int]]) -> tuple[str, int]:
         """A client of the relay listener's networks moves to it from each port on which Postfix relayed its mail.

@@ -45,6 +45,19 @@ class Case:
         return theirs == ours
 
     @property
+    def catch_all_hides_account(self) -> bool:
+        """Whether Postino has delivered to an account without an entry, and Postfix to the catch-all's target."""
+        local_aliases = self.configuration.tables.get("aliases", "")
+        return (
+            self.has_alias("@example.org")
+            and f"{self.probe.recipient.partition('@')[0]}:" not in local_aliases
+            and any(
+                it.place == MAILBOXES.name and not self.has_alias(f"{it.recipient}@") for it in self.postino.deliveries
+            )
+            and any(it.recipient == "bob" for it in self.postfix.deliveries)
+        )
+
+    @property
     def has_same_mailboxes(self) -> bool:
         theirs, ours = (
             {it for it in side.deliveries if it.place == MAILBOXES.name} for side in (self.postfix, self.postino)
@@ -55,6 +68,8 @@ class Case:
 # The probes that a parameter or a restriction can affect in Postfix. The first match applies; without one, it is all.
 REACH: list[tuple[str, Callable[[Case], bool]]] = [
     (r"_sender(_domain)?$", lambda it: it.probe.sender in ODD_SENDERS),
+    (r"^smtpd_sender_login_maps$", lambda it: it.probe.logs_in and it.probe.sender != USER),
+    (r"_unauth_destination$", lambda it: not it.is_to(r"@example\.org")),
     (r"_helo_hostname$", lambda it: it.probe.helo in ODD_HELOS),
     (r"_client_hostname$", lambda it: it.probe.client in (NAMELESS, LOOPBACK)),
     (r"_unknown_recipient_domain$", lambda it: it.is_to("@missing")),
@@ -67,8 +82,9 @@ REACH: list[tuple[str, Callable[[Case], bool]]] = [
     (r"^transport_maps$", lambda it: it.is_to(r"(relayed|routed)\.test")),
     (r"^smtp_tls_policy_maps$", lambda it: it.is_to(r"(plain|selfsigned)\.test")),
     (r"^(relayhost|default_transport|smtp_.*)$", lambda it: it.postfix.is_outbound),
-    (r"^recipient_delimiter$", lambda it: it.is_to(r"[-+].*@")),
-    (r"alias_(maps|domains)$|^luser_relay$", lambda it: it.is_to(r"example\.")),
+    (r"^(recipient_delimiter|propagate_unmatched_extensions)$", lambda it: it.is_to(r"[-+].*@")),
+    (r"^append_dot_mydomain$", lambda it: "unqualified" in it.probe.sender),
+    (r"alias_(maps|domains)$|^luser_relay$|^mydestination$", lambda it: it.is_to(r"example\.")),
 ]
 
 
@@ -124,17 +140,15 @@ DELIBERATE = {
     "a forgery that is not forwarded": Deliberate(
         r"Junk", [ELSEWHERE], lambda it: it.probe.sender == USER and not it.probe.logs_in and it.has_same_mailboxes
     ),
-    "an account before the catch-all": Deliberate(
-        r"catch-all", [ELSEWHERE], lambda it: it.has_alias("@example.org") and it.is_to(r"(?i)^(ann|bob)\b")
-    ),
-    "% for the catch-all": Deliberate(r"%", [ACCEPTS], lambda it: it.is_to("%") and not it.postino.is_outbound),
+    "an account before the catch-all": Deliberate(r"catch-all", [ELSEWHERE], lambda it: it.catch_all_hides_account),
+    "% for the catch-all": Deliberate(r"%", [ACCEPTS], lambda it: it.is_to("%") and it.has_alias("@example.org")),
     "forwarding after an alias": Deliberate(
         r"forwarding",
         [ELSEWHERE],
         lambda it: it.has_alias("bob@") and not it.postfix.is_outbound and it.has_same_mailboxes,
     ),
     "an unverified smart host": Deliberate(
-        r"verifies a smart host's certificate",
+        r"verifies (a smart host's|its) certificate",
         [ELSEWHERE],
         lambda it: (
             any("-provider" in hop.place for hop in it.postfix.deliveries)
