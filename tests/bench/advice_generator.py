@@ -188,8 +188,8 @@ class Generator:
             self.set("smtpd_client_restrictions", "permit_mynetworks,reject", chance=0.05, into=overrides)
             self.set("smtpd_sender_restrictions", "", chance=0.1, into=overrides)
             if self.set("smtpd_sender_restrictions", "reject_sender_login_mismatch", chance=0.05, into=overrides):
-                owner = f"ann@example.org {self.drawn.users['ann']}"
-                self.set("smtpd_sender_login_maps", self.table("senders", owner), chance=0.8)
+                # Dovecot reports a login without its domain: see peers.sh.
+                self.set("smtpd_sender_login_maps", self.table("senders", "ann@example.org ann"), chance=0.8)
         if self.chance(0.06):
             overrides = self.drawn.services["2525"] = {"mynetworks": OFFICE_NETWORK}
             self.set("smtpd_relay_restrictions", "permit_mynetworks,reject", into=overrides)

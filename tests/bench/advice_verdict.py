@@ -45,12 +45,16 @@ class Case:
         return theirs == ours
 
     @property
+    def is_to_local_alias(self) -> bool:
+        name = re.split(r"[-+@]", self.probe.recipient)[0]
+        return f"{name}:" in self.configuration.tables.get("aliases", "")
+
+    @property
     def catch_all_hides_account(self) -> bool:
         """Whether Postino has delivered to an account without an entry, and Postfix to the catch-all's target."""
-        local_aliases = self.configuration.tables.get("aliases", "")
         return (
             self.has_alias("@example.org")
-            and f"{self.probe.recipient.partition('@')[0]}:" not in local_aliases
+            and not self.is_to_local_alias
             and any(
                 it.place == MAILBOXES.name and not self.has_alias(f"{it.recipient}@") for it in self.postino.deliveries
             )
@@ -141,6 +145,9 @@ DELIBERATE = {
         r"Junk", [ELSEWHERE], lambda it: it.probe.sender == USER and not it.probe.logs_in and it.has_same_mailboxes
     ),
     "an account before the catch-all": Deliberate(r"catch-all", [ELSEWHERE], lambda it: it.catch_all_hides_account),
+    "an alias before the catch-all": Deliberate(
+        r"catch-all .* another alias", [ELSEWHERE], lambda it: it.has_alias("@example.org") and it.is_to_local_alias
+    ),
     "% for the catch-all": Deliberate(r"%", [ACCEPTS], lambda it: it.is_to("%") and it.has_alias("@example.org")),
     "forwarding after an alias": Deliberate(
         r"forwarding",

@@ -3,8 +3,9 @@
 use anyhow::Result;
 use postino_tests::{needs, process, program};
 
-/// The seeds of `advice_generator.py`.
-const SEEDS: [&str; 5] = ["1", "7", "10", "14", "38"];
+/// Seeds of `advice_generator.py` with relay domains, several local domains, two alias tables, required TLS to a
+/// relay host, a restricted port 587, and a port for applications.
+const SEEDS: [&str; 5] = ["52", "54", "57", "67", "73"];
 
 #[tokio::test]
 async fn postino_with_the_advice_treats_mail_as_postfix_does() -> Result<()> {
