@@ -79,7 +79,7 @@ pub(crate) static TABLE: Table = Table::new(&[
     by_hand(Routing, "sender_bcc_maps", "Write a rule for each entry. See journal.md.", &["rule add NAME --sender ADDRESS --copy ADDRESS"]),
     by_hand(Routing, "recipient_bcc_maps", "Write a rule for each entry. See journal.md.", &["rule add NAME --recipient ADDRESS --copy ADDRESS"]),
     by_hand(Routing, "luser_relay", "Add a catch-all.", &["alias add @DOMAIN ADDRESS"]),
-    by_hand(Routing, "fallback_transport fallback_transport_maps", "Split delivery passes unknown recipients to another server. See split-delivery.md.", &["domain split DOMAIN on"]),
+    by_hand(Routing, "fallback_transport fallback_transport_maps", "Split delivery passes unknown recipients to another server. See migrate.md.", &["domain split DOMAIN on"]),
     by_hand(Routing, "proxy_interfaces", "List the addresses in `routing.own_addresses`.", &[]),
     lacking(Routing, "masquerade_domains", "Write a rule for each sender, or set `domain` in sendmail.toml. See rules.md.", &["rule add NAME --sender ADDRESS --set-sender ADDRESS"]),
     lacking(Routing, "smtp_fallback_relay fallback_relay best_mx_transport", "Postino retries the same hosts. Give a difficult domain its own smart host. See outbound.md.", &[]),
