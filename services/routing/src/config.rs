@@ -109,7 +109,7 @@ impl Default for RoutingConfig {
             postmaster: None,
             own_addresses: Vec::new(),
             srs: true,
-            alias_depth: 10,
+            alias_depth: postino_planner::ALIAS_DEPTH,
             alias_targets: 1000,
             smtp_port: crate::site::SMTP_PORT,
             address_families: AddressFamilies::Both,

@@ -1,5 +1,6 @@
 //! Turns alias entries into aliases, forwarding and domain aliases.
 
+mod chains;
 mod leftovers;
 mod names;
 mod recipients;
@@ -14,6 +15,7 @@ use postino_types::{Domain, EmailAddress};
 use crate::guards::Claimant;
 use crate::inventory::{key, same_targets};
 use crate::{Change, Outcome, Planner, Refusal, Report, Source, Step};
+pub use chains::ALIAS_DEPTH;
 pub use leftovers::Named;
 pub use table::AliasTable;
 use targets::{Mapping, Reach, is_localhost};
@@ -165,6 +167,7 @@ impl Planner {
                 },
             }
         }
+        chains::check(&mut steps, &self.inventory, report);
         steps
     }
 

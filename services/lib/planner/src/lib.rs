@@ -22,7 +22,7 @@ mod step;
 
 use std::collections::HashSet;
 
-pub use aliases::{AliasTable, Named};
+pub use aliases::{ALIAS_DEPTH, AliasTable, Named};
 pub use groups::Memberships;
 pub use guards::{Reason, Refusal, Tolerance};
 pub use inventory::{HOPS, Inventory, Names, domain_of, key};

@@ -188,8 +188,31 @@ fn a_long_chain_takes_linear_time() {
     let text =
         String::from_iter((1..LINKS).map(link)) + &format!("a{LINKS}@example.org x@far.test");
     let read = read(&text, None);
-    assert_eq!(read.len(), LINKS);
-    assert!(read.iter().all(|it| it.starts_with("alias ")));
+    let (aliases, too_deep) = read.split_at(LINKS);
+    assert!(aliases.iter().all(|it| it.starts_with("alias ")));
+    assert_eq!(too_deep.len(), LINKS - ALIAS_DEPTH);
+    let first = "skipped 1: a1@: it starts a chain of more than 10 aliases";
+    assert!(too_deep[0].starts_with(first), "{}", too_deep[0]);
+}
+
+#[test]
+fn an_entry_closes_no_loop_with_stored_aliases() {
+    let looped = "skipped 1: a@: its targets lead only into a loop of aliases";
+    for (text, expected) in [
+        ("a@example.org b@example.org", looped),
+        ("a@example.org b+tag@example.org", looped),
+        (
+            "a@example.org b@example.org, ben@example.org",
+            "alias a@ -> b@, ben@ (was ann@)",
+        ),
+    ] {
+        let mut inventory = Inventory::with_accounts(&["ann", "ben"]);
+        for (name, target) in [("a", "ann"), ("b", "a")] {
+            let targets = vec![format!("{target}@example.org")];
+            (inventory.aliases).insert(format!("{name}@example.org"), targets);
+        }
+        assert_eq!(read_into(text, None, Source::Import, inventory), [expected]);
+    }
 }
 
 #[test]
