@@ -2,8 +2,13 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use postino_proto::mail::v1::LocalTarget;
+use postino_proto::routing::v1::ExpandGroupRequest;
+use postino_proto::routing::v1::group_expansion_server::GroupExpansion;
 use postino_proto::store::v1::lookup_response::Entry;
-use postino_proto::store::v1::{AccountEntry, AccountState, AliasEntry, LookupResponse};
+use postino_proto::store::v1::{
+    AccountEntry, AccountState, AliasEntry, DeferredAlias, FoundMember, LookupResponse,
+    ReadMembersRequest, ReadMembersResponse,
+};
 use postino_telemetry::Registry;
 
 use super::*;
@@ -13,7 +18,8 @@ use crate::records::{Answer, MxRecord, Timed};
 use crate::transport::Transports;
 
 /// alice has account 1, the aliases `al` and `postmaster`, and room for 1000 octets; `team` leads to
-/// her and outside; `down` cannot be looked up.
+/// her and outside; `down` cannot be looked up. An import has removed the alias `sales`, which is in every group
+/// with alice. `-` begins a tag.
 struct Entries;
 
 impl Directory for Entries {
@@ -46,11 +52,38 @@ impl Directory for Entries {
             send_only: false,
             domain_senders: Vec::new(),
             no_domains: false,
-            deferred: None,
+            deferred: (address == "sales@example.org").then(|| DeferredAlias {
+                address: address.into(),
+                until_ms: u64::MAX,
+            }),
             stale: false,
             domain_is_local: address.ends_with("@example.org"),
             entry,
         })
+    }
+
+    async fn plus_form(
+        &self,
+        address: &EmailAddress,
+    ) -> Result<Option<EmailAddress>, DirectoryUnavailable> {
+        let folded = address.folded();
+        let form = folded.strip_prefix("sales-");
+        Ok(form.and_then(|rest| format!("sales+{rest}").parse().ok()))
+    }
+
+    async fn members(
+        &self,
+        _: ReadMembersRequest,
+    ) -> Result<ReadMembersResponse, DirectoryUnavailable> {
+        let mut page = ReadMembersResponse::default();
+        for address in ["sales@example.org", "alice@example.org"] {
+            page.members.push(FoundMember {
+                address: address.into(),
+                found: Some(self.lookup(address).await?),
+                ..FoundMember::default()
+            });
+        }
+        Ok(page)
     }
 
     async fn account(&self, _: u64) -> Result<Option<AccountEntry>, DirectoryUnavailable> {
@@ -174,6 +207,19 @@ async fn recipients_are_resolved_or_refused() {
     assert_eq!(resolve("x@elsewhere.net", 0).await, "550 5.7.1");
     assert_eq!(resolve("down@example.org", 0).await, "451 4.3.0");
     assert_eq!(resolve("no address", 0).await, "553 5.1.3");
+}
+
+#[tokio::test]
+async fn a_removed_alias_defers_its_subaddresses_and_delays_no_group() {
+    for to in ["sales@example.org", "sales-x@example.org"] {
+        assert_eq!(resolve(to, 0).await, "451 4.2.1", "{to}");
+    }
+    let request = Request::new(ExpandGroupRequest::default());
+    let page = GroupExpansion::expand_group(&service(), request).await;
+    let page = page.expect("a page").into_inner();
+    let reached = Vec::from_iter(page.targets.iter().map(|it| it.address.as_str()));
+    assert_eq!(reached, ["alice@example.org"]);
+    assert_eq!(page.withheld[0].address, "sales@example.org");
 }
 
 #[tokio::test]
