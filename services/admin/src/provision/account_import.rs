@@ -9,7 +9,9 @@ use postino_client::{AdminClient, CallError};
 use postino_command::input::EncodingArg;
 use postino_planner::{Change, Inventory, Planner, Report, Source, Step};
 use postino_proto::admin::v1::AddressMapping;
-use postino_roster::{Account, AccountKind, AccountOptions, Mapping, check_line_end};
+use postino_roster::{
+    Account, AccountFile, AccountKind, AccountOptions, Mapping, Problem, check_line_end,
+};
 use postino_types::{Domain, EmailAddress};
 
 use super::change::Writer;
@@ -67,20 +69,21 @@ pub(crate) async fn import_accounts(
 ) -> Result<(), AdminError> {
     let admin = &target.admin()?;
     let mut import = Import::new(admin, &arguments);
-    let mut rows = import.read().await?;
+    let file = import.read().await?;
     if arguments.mirror {
-        import.list_domains(&rows).await?;
+        import.list_domains(&file).await?;
     }
     // These rows may stop the import, so they are planned before any change.
-    let aliases = &import.planner.inventory.mappings;
-    let is_first = |it: &mut Account| {
+    let aliases: HashSet<String> = import.planner.inventory.mappings.keys().cloned().collect();
+    let is_first = |it: &Account| {
         (it.password.is_none() && it.kind == AccountKind::User)
-            || (!aliases.is_empty() && aliases.contains_key(&it.address.folded()))
+            || (!aliases.is_empty() && aliases.contains(&it.address.folded()))
     };
-    let (total, mut steps) = (rows.len(), Vec::new());
-    let mut first = Vec::from_iter(rows.extract_if(.., is_first)).into_iter();
-    while first.len() > 0 {
-        steps.extend(import.plan(first.by_ref().take(BATCH).collect()).await?);
+    let total = file.count();
+    let (mut left, mut steps) = (total, Vec::new());
+    for rows in batches(&file, &is_first) {
+        left -= rows.len();
+        steps.extend(import.plan(rows).await?);
     }
     if !arguments.dry_run {
         if !arguments.yes {
@@ -88,14 +91,17 @@ pub(crate) async fn import_accounts(
         }
         import.generate_passwords(&mut steps)?;
     }
-    let (writer, mut rows) = (Writer::new(admin, total).await?, rows.into_iter());
+    let writer = Writer::new(admin, total).await?;
     writer.carry_out(steps, &mut import.report).await;
-    while rows.len() > 0 && import.report.unfinished == 0 {
-        writer
-            .progress
-            .reach((total - rows.len()) as u64, total as u64);
-        let count = rows.len().min(BATCH);
-        match import.plan(rows.by_ref().take(count).collect()).await {
+    let is_later = |it: &Account| !is_first(it);
+    for rows in batches(&file, &is_later) {
+        if import.report.unfinished > 0 {
+            break;
+        }
+        writer.progress.reach((total - left) as u64, total as u64);
+        let count = rows.len();
+        left -= count;
+        match import.plan(rows).await {
             Ok(steps) => writer.carry_out(steps, &mut import.report).await,
             Err(error) if import.report.items.is_empty() => return Err(error.into()),
             Err(error) => {
@@ -105,9 +111,22 @@ pub(crate) async fn import_accounts(
         }
     }
     drop(writer);
-    import.report.unfinished += rows.len();
+    drop(file);
+    import.report.unfinished += left;
     import.planner.summarise(&mut import.report);
     super::print(import.report, target.json)
+}
+
+/// One pass over the accounts that `keep` selects.
+fn batches<'a>(
+    file: &'a AccountFile,
+    keep: &'a (dyn Fn(&Account) -> bool + Sync),
+) -> impl Iterator<Item = Vec<Account>> + Send {
+    let mut rows = file.accounts().filter(keep);
+    std::iter::from_fn(move || {
+        let batch = Vec::from_iter(rows.by_ref().take(BATCH));
+        (!batch.is_empty()).then_some(batch)
+    })
 }
 
 struct Import<'a> {
@@ -137,9 +156,9 @@ impl<'a> Import<'a> {
         }
     }
 
-    /// Reading a file needs to know which of its domains are hosted. Each pass assumes that of the domains that it
+    /// Checking a file needs to know which of its domains are hosted. Each pass assumes that of the domains that it
     /// meets first, and is repeated if that was wrong.
-    async fn read(&mut self) -> Result<Vec<Account>, AdminError> {
+    async fn read(&mut self) -> Result<AccountFile, AdminError> {
         let (arguments, inventory) = (self.arguments, &mut self.planner.inventory);
         let (path, generate_passwords) = (&arguments.file, arguments.generate_passwords.is_some());
         let bytes = super::read_as(path, arguments.encoding)?;
@@ -152,9 +171,11 @@ impl<'a> Import<'a> {
             locked_accounts: arguments.mirror,
         };
         let line_end = (arguments.mirror && !arguments.yes).then(|| check_line_end(&bytes));
-        let file = loop {
+        let unreadable = |problem: Problem| super::unreadable(path, &problem);
+        let mut file = postino_roster::read_accounts(bytes, &options).map_err(unreadable)?;
+        let notes = loop {
             let assumed = RefCell::new(HashSet::new());
-            let file = postino_roster::read_accounts(&bytes, &options, &|domain| {
+            let notes = file.check(&|domain| {
                 if inventory.asked.contains(domain.as_str()) {
                     return inventory.hosts(domain);
                 }
@@ -164,28 +185,30 @@ impl<'a> Import<'a> {
             let assumed = assumed.into_inner();
             self.loader.domains(inventory, assumed.clone()).await?;
             if assumed.is_subset(&inventory.domains) {
-                break file.map_err(|problem| super::unreadable(path, &problem))?;
+                break notes.map_err(unreadable)?;
             }
         };
         if let Some(Err(problem)) = line_end {
             return Err(mirror::refusal(path, &problem));
         }
-        if arguments.mirror && file.accounts.is_empty() && file.notes.skipped.is_empty() {
+        if arguments.mirror && file.count() == 0 && notes.skipped.is_empty() {
             return Err(mirror::empty(path, None));
         }
-        self.report.add_notes(&file.notes);
-        Ok(file.accounts)
+        self.report.add_notes(&notes);
+        Ok(file)
     }
 
     /// Finds the aliases at the rows' addresses, and names the accounts and domains that the file lacks.
-    async fn list_domains(&mut self, rows: &[Account]) -> Result<(), AdminError> {
-        let named: HashSet<&EmailAddress> = rows.iter().map(|it| &it.address).collect();
-        let domains: HashSet<&Domain> = rows.iter().map(|it| it.address.domain()).collect();
-        let domains = BTreeSet::from_iter(domains.into_iter().map(Domain::to_string));
+    async fn list_domains(&mut self, file: &AccountFile) -> Result<(), AdminError> {
+        let (mut named, mut domains) = (HashSet::with_capacity(file.count()), BTreeSet::new());
+        for account in file.accounts() {
+            named.insert(account.address.folded().into_boxed_str());
+            domains.insert(account.address.domain().to_string());
+        }
         let (inventory, report, mut missing) = (&mut self.planner.inventory, &mut self.report, 0);
         let keep = |old: &AddressMapping| {
             let address = old.address.parse::<EmailAddress>();
-            let is_named = address.is_ok_and(|it| named.contains(&it));
+            let is_named = address.is_ok_and(|it| named.contains(it.folded().as_str()));
             if old.account && !is_named {
                 missing += 1;
                 if missing <= MISSING {
@@ -195,7 +218,7 @@ impl<'a> Import<'a> {
             }
             is_named && !old.account
         };
-        let listing = (Listing::Addresses, pages_for(rows.len()));
+        let listing = (Listing::Addresses, pages_for(file.count()));
         self.loader.list(inventory, &domains, listing, keep).await?;
         if missing > MISSING || !inventory.partial.is_empty() {
             report.warn(0, "more accounts have no entry in the file, and stay");

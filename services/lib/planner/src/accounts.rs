@@ -219,13 +219,14 @@ mod tests {
             generate_passwords: true,
             ..AccountOptions::default()
         };
-        let file = read_accounts(text.as_bytes(), &options, &|_| true).unwrap();
+        let mut file = read_accounts(text, &options).unwrap();
+        file.check(&|_| true).unwrap();
         let (mut planner, mut report) = (
             Planner::new(source, inventory),
             Report::new("accounts", true),
         );
         let mut outcomes = Vec::new();
-        for row in file.accounts {
+        for row in file.accounts() {
             let steps = planner.account(row.line, row.into(), None, &mut report);
             outcomes.extend(steps.iter().map(|it| it.outcome));
         }

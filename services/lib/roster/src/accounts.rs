@@ -1,21 +1,19 @@
-//! Detects the format of an account file, and checks its rows.
+//! Accounts, and the checks of a single row of an account file.
 
 pub(crate) mod csv;
 mod digests;
+pub(crate) mod file;
 mod limits;
 mod passwd;
 mod password;
 pub(crate) mod profile;
 mod unlabelled;
 
-use std::collections::HashMap;
-
 use postino_credential::GivenPassword;
 use postino_types::{Domain, EmailAddress, Secret};
 
-use crate::table::{self, looks_hashed, trimmed};
-use crate::text::{decode, separator};
-use crate::{Mapping, Notes, Problem, Quota, Remedy, account_address};
+use crate::table::{looks_hashed, trimmed};
+use crate::{Mapping, Problem, Quota, Remedy, account_address};
 
 /// How to read an account file.
 #[derive(Debug, Clone, Default)]
@@ -65,15 +63,6 @@ pub struct Account {
     pub kind: AccountKind,
 }
 
-/// The content of an account file.
-#[derive(Debug, Clone)]
-pub struct AccountFile {
-    /// The valid rows, in the file's order.
-    pub accounts: Vec<Account>,
-    /// The other rows, and warnings.
-    pub notes: Notes,
-}
-
 /// How a row's fields were identified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Layout {
@@ -101,79 +90,6 @@ struct Row {
     kind: AccountKind,
 }
 
-/// Reads a Dovecot passwd-file, `postfix-accounts.cf` or CSV. `hosts` tells whether a domain is hosted.
-///
-/// Fails if the file is not text, or if a column's meaning is missing or in doubt.
-pub fn read_accounts(
-    bytes: &[u8],
-    options: &AccountOptions,
-    hosts: &dyn Fn(&Domain) -> bool,
-) -> Result<AccountFile, Problem> {
-    let mut notes = Notes::default();
-    let text = decode(bytes)?;
-    let (mut accounts, mut first_lines) = (Vec::new(), HashMap::new());
-    let mut doubts = unlabelled::Doubts::default();
-    let mut census = digests::Census::default();
-    for row in rows(&text, options, &mut notes)? {
-        if password::is_bare(&row, options) {
-            census.add(row.line, row.password.expose());
-        }
-        let account = match check(&row, options, hosts) {
-            Ok(account) => account,
-            Err(problem) => {
-                notes.skipped.push(problem);
-                continue;
-            }
-        };
-        let (line, address) = (account.line, &account.address);
-        let first = *first_lines.entry(address.folded()).or_insert(line);
-        if first != line {
-            notes.skip(line, format!("{address} is already in line {first}"));
-            continue;
-        }
-        if matches!(&account.password, Some(GivenPassword::Plain(plain)) if plain.expose().trim() != plain.expose())
-        {
-            let why = "the password starts or ends with a space, which is kept";
-            notes.warn(line, why);
-        }
-        let field = row.password.expose();
-        if matches!(&account.password, Some(GivenPassword::Plain(plain)) if plain.expose() == field)
-            && looks_hashed(field)
-        {
-            let why = "the password looks like a hash, but the given scheme makes it plaintext";
-            notes.warn(line, why);
-        }
-        if account.kind != AccountKind::User && !row.password.expose().trim().is_empty() {
-            notes.warn(
-                line,
-                "a shared mailbox or room has no login; its password is ignored",
-            );
-        }
-        if let (Layout::Unlabelled(column), None) = (row.layout, &options.scheme) {
-            doubts.add(&account, row.password.expose(), column);
-        }
-        notes.skipped.extend(row.limit.filter(|_| !row.disabled));
-        accounts.push(account);
-    }
-    census.check()?;
-    doubts.check(accounts.len())?;
-    if accounts.is_empty() && notes.skipped.is_empty() {
-        notes.warn(1, "the file has no accounts");
-    }
-    notes.skipped.sort_by_key(|problem| problem.line);
-    Ok(AccountFile { accounts, notes })
-}
-
-fn rows(text: &str, options: &AccountOptions, notes: &mut Notes) -> Result<Vec<Row>, Problem> {
-    let declared = table::declared_delimiter(text, &csv::vocabulary(options));
-    match (declared, separator(text, b":|\t;,")) {
-        (Some(delimiter), _) => csv::rows(text, delimiter, options, notes),
-        (None, b':') if options.columns.is_empty() => Ok(passwd::dovecot(text, notes)),
-        (None, b'|') if options.columns.is_empty() => Ok(passwd::docker_mailserver(text, notes)),
-        (None, delimiter) => csv::rows(text, delimiter, options, notes),
-    }
-}
-
 fn check(
     row: &Row,
     options: &AccountOptions,
@@ -189,6 +105,16 @@ fn check(
             "the columns seem to be swapped; put the address first, or name the columns in a header row",
         ));
     }
+    let account = account(row, options)?;
+    match hosts(account.address.domain()) {
+        true => Ok(account),
+        false => Err(problem("the domain is not hosted").with(Remedy::AddDomain)),
+    }
+}
+
+fn account(row: &Row, options: &AccountOptions) -> Result<Account, Problem> {
+    let problem = |reason: &str| Problem::new(row.line, reason);
+    let name = trimmed(&row.name);
     if name.is_empty() {
         return Err(problem("the address is missing"));
     }
@@ -211,9 +137,6 @@ fn check(
         Some(domain) => account_address(&format!("{name}@{domain}")),
     };
     let address = address.map_err(|why| problem(&why))?;
-    if !hosts(address.domain()) {
-        return Err(problem("the domain is not hosted").with(Remedy::AddDomain));
-    }
     Ok(Account {
         line: row.line,
         address,

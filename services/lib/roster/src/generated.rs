@@ -36,7 +36,8 @@ mod tests {
     use postino_credential::{GivenPassword, check_strength};
 
     use super::*;
-    use crate::{AccountOptions, read_accounts};
+    use crate::AccountOptions;
+    use crate::accounts::file::read_all;
 
     #[test]
     fn a_list_of_generated_passwords_is_read_again() {
@@ -46,7 +47,7 @@ mod tests {
         let list = password_list(addresses.into_iter().zip(&passwords));
         assert!(list.expose().contains("\n\" =1@"));
         let options = AccountOptions::default();
-        let file = read_accounts(list.expose().as_bytes(), &options, &|_| true).unwrap();
+        let file = read_all(list.expose().as_bytes(), &options, &|_| true).unwrap();
         assert_eq!(file.accounts.len(), 3);
         for ((account, address), password) in file.accounts.iter().zip(addresses).zip(&passwords) {
             assert_eq!(account.address.to_string(), address);

@@ -21,8 +21,9 @@ mod suppressions;
 mod table;
 mod text;
 
+pub use accounts::file::{AccountFile, read_accounts};
 pub use accounts::profile::display_name;
-pub use accounts::{Account, AccountFile, AccountKind, AccountOptions, read_accounts};
+pub use accounts::{Account, AccountKind, AccountOptions};
 pub use aliases::AliasContext;
 pub use aliases::{
     AliasEntry, AliasFile, AliasKind, alias_address, read_aliases, unsupported_target,

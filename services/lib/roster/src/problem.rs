@@ -79,6 +79,11 @@ pub struct Notes {
 }
 
 impl Notes {
+    pub(crate) fn append(&mut self, other: Self) {
+        self.skipped.extend(other.skipped);
+        self.warnings.extend(other.warnings);
+    }
+
     pub(crate) fn skip(&mut self, line: u64, reason: impl Into<String>) {
         self.skipped.push(Problem::new(line, reason));
     }

@@ -114,11 +114,13 @@ impl Table {
         let escaped = (delimiter == b'\t' && is_unquoted(text, &rows)).then(|| escape_quotes(text));
         let text = escaped.as_deref().unwrap_or(text);
         if escaped.is_some() {
-            rows = records(text, delimiter).collect();
+            rows.clear();
+            rows.extend(records(text, delimiter));
         }
         if is_padded(&rows, find_header(&rows, words)) {
             let text = without_spaces_before_quotes(text, delimiter);
-            rows = records(&text, delimiter).map(Record::unpadded).collect();
+            rows.clear();
+            rows.extend(records(&text, delimiter).map(Record::unpadded));
         }
         let position = match (find_header(&rows, words), find_unknown_header(&rows)) {
             (Some(index), _) => Some(index),

@@ -7,9 +7,22 @@ use crate::Problem;
 /// The text of a file in UTF-8, or in UTF-16 with a byte order mark. It has LF line ends and no such marks.
 pub fn decode(bytes: &[u8]) -> Result<String, Problem> {
     let text = decode_exact(bytes).map_err(|error| Problem::new(0, error.to_string()))?;
+    // Line by line, so that there is only one copy of a large file.
+    let mut result = String::with_capacity(text.len() + 1);
+    for line in text.split_inclusive('\n') {
+        match line.contains('\r') {
+            true => result += &with_lf(line),
+            false => result += line,
+        }
+    }
     // Files that were joined have a byte order mark for each part.
-    let text = with_lf(&text).replace("\n\u{feff}", "\n");
-    Ok(format!("{}\n", text.trim_start_matches('\u{feff}')))
+    if result.contains("\n\u{feff}") {
+        result = result.replace("\n\u{feff}", "\n");
+    }
+    let marks = result.len() - result.trim_start_matches('\u{feff}').len();
+    result.replace_range(..marks, "");
+    result.push('\n');
+    Ok(result)
 }
 
 /// Fails if the last line has no line end, as in a truncated file.

@@ -54,55 +54,68 @@ pub(super) fn vocabulary(options: &AccountOptions) -> Vocabulary<'_> {
     }
 }
 
-/// The accounts of the file.
-pub(super) fn rows(
-    text: &str,
-    delimiter: u8,
-    options: &AccountOptions,
-    notes: &mut Notes,
-) -> Result<Vec<Row>, Problem> {
-    let table = Table::read(text, delimiter, &vocabulary(options), notes)?;
-    let columns = Columns::of(&table, options, notes)?;
-    let mut read = columns.read(&table);
-    let limits = Limits::of(&table, &table.unread(&read));
-    limits.check(&table)?;
-    read.extend(limits.columns());
-    let unread = table.unread(&read);
-    if !exchange::is_whole(&table) {
-        status::check_unread(&table, &unread)?;
-    }
-    let is_user = |row: &Record| columns.identity.kind(&table, row) == Ok(Kind::User);
-    if columns.password.is_none() && !options.generate_passwords && table.rows.iter().any(is_user) {
-        let names: Vec<String> = unread.iter().map(|it| table.name(*it)).collect();
-        let why = match names.is_empty() {
-            true => "the file has no password column".to_owned(),
-            false => format!(
-                "the file has no password column (if it is among {}, map it to password)",
-                names.join(", ")
-            ),
-        };
-        return Err(Problem::new(table.line(), why).with(Remedy::GeneratePasswords));
-    }
-    read.extend(warn_of_export(&table, &columns, &unread, notes));
-    read.extend(table.headed(exchange::LEGACY_DN));
-    table.warn_of_unread(&read, notes);
-    let mut rows = Vec::new();
-    for record in &table.rows {
-        match columns.row(&table, record, &limits, notes) {
-            Ok(None) => {}
-            Ok(Some(row)) => {
-                if columns
-                    .password
-                    .is_some_and(|it| record.partly_quoted(it).is_some())
-                {
-                    notes.warn(row.line, STRAY_QUOTE);
-                }
-                rows.push(row);
-            }
-            Err(problem) => notes.skipped.push(problem),
+/// A table whose columns are understood.
+pub(super) struct Sheet {
+    pub(super) table: Table,
+    columns: Columns,
+    limits: Limits,
+}
+
+impl Sheet {
+    pub(super) fn read(
+        text: &str,
+        delimiter: u8,
+        options: &AccountOptions,
+        notes: &mut Notes,
+    ) -> Result<Self, Problem> {
+        let table = Table::read(text, delimiter, &vocabulary(options), notes)?;
+        let columns = Columns::of(&table, options, notes)?;
+        let mut read = columns.read(&table);
+        let limits = Limits::of(&table, &table.unread(&read));
+        limits.check(&table)?;
+        read.extend(limits.columns());
+        let unread = table.unread(&read);
+        if !exchange::is_whole(&table) {
+            status::check_unread(&table, &unread)?;
         }
+        let is_user = |row: &Record| columns.identity.kind(&table, row) == Ok(Kind::User);
+        if columns.password.is_none()
+            && !options.generate_passwords
+            && table.rows.iter().any(is_user)
+        {
+            let names: Vec<String> = unread.iter().map(|it| table.name(*it)).collect();
+            let why = match names.is_empty() {
+                true => "the file has no password column".to_owned(),
+                false => format!(
+                    "the file has no password column (if it is among {}, map it to password)",
+                    names.join(", ")
+                ),
+            };
+            return Err(Problem::new(table.line(), why).with(Remedy::GeneratePasswords));
+        }
+        read.extend(warn_of_export(&table, &columns, &unread, notes));
+        read.extend(table.headed(exchange::LEGACY_DN));
+        table.warn_of_unread(&read, notes);
+        Ok(Self {
+            table,
+            columns,
+            limits,
+        })
     }
-    Ok(rows)
+
+    /// `None` if the record is left out.
+    pub(super) fn row(&self, record: &Record, notes: &mut Notes) -> Option<Row> {
+        let row = self.columns.row(&self.table, record, &self.limits, notes);
+        let row = row.unwrap_or_else(|problem| {
+            notes.skipped.push(problem);
+            None
+        })?;
+        let password = self.columns.password;
+        if password.is_some_and(|it| record.partly_quoted(it).is_some()) {
+            notes.warn(row.line, STRAY_QUOTE);
+        }
+        Some(row)
+    }
 }
 
 /// Says what an export of Exchange lacks. Returns its columns that the import of aliases reads.

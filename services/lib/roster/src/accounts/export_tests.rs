@@ -60,7 +60,7 @@ fn name_is_the_display_name_beside_an_address_column() {
     ] {
         let text = text.replace("A@", "a@example.org");
         let options = generating(&Vec::from_iter(columns.split_whitespace()));
-        let file = read_accounts(text.as_bytes(), &options, &|_| true).unwrap();
+        let file = super::file::read_all(text.as_bytes(), &options, &|_| true).unwrap();
         assert_eq!(file.accounts[0].name, name, "{text}");
         assert_eq!(file.notes.warnings.len(), warnings, "{text}");
     }

@@ -5,7 +5,6 @@ use postino_types::Secret;
 use super::{Layout, Row, limits};
 use crate::Notes;
 use crate::status::is_among;
-use crate::text::significant_lines;
 
 /// Extra fields that describe the old server's storage or tuning, and so need no warning.
 const LOCAL_FIELDS: &str = "uid gid home chroot mail mail_path mail_home mail_driver mail_location \
@@ -14,26 +13,34 @@ const LOCAL_FIELDS: &str = "uid gid home chroot mail mail_path mail_home mail_dr
 const LIMITING_FIELDS: &str = "allow_nets allow_real_nets delay_until noauthenticate nopassword \
     proxy proxy_maybe proxy_always host tempfail";
 
-/// Reads `user:password:uid:gid:gecos:home:shell:extra fields`.
-pub(super) fn dovecot(text: &str, notes: &mut Notes) -> Vec<Row> {
-    rows(text, ':', 8, notes)
+/// The fields of a line.
+pub(super) struct Format {
+    separator: char,
+    count: usize,
 }
 
-/// Reads `user|password|extra fields`.
-pub(super) fn docker_mailserver(text: &str, notes: &mut Notes) -> Vec<Row> {
-    rows(text, '|', 3, notes)
-}
+/// `user:password:uid:gid:gecos:home:shell:extra fields`.
+pub(super) const DOVECOT: Format = Format {
+    separator: ':',
+    count: 8,
+};
+/// `user|password|extra fields`.
+pub(super) const DOCKER_MAILSERVER: Format = Format {
+    separator: '|',
+    count: 3,
+};
 
-fn rows(text: &str, separator: char, count: usize, notes: &mut Notes) -> Vec<Row> {
-    let mut rows = Vec::new();
-    for (line, text) in significant_lines(text) {
+impl Format {
+    /// `None` if the line has no values, or is skipped.
+    pub(super) fn row(&self, line: u64, text: &str, notes: &mut Notes) -> Option<Row> {
+        let Self { separator, count } = *self;
         let fields: Vec<&str> = text.splitn(count, separator).collect();
         if fields.iter().all(|field| field.trim().is_empty()) {
-            continue;
+            return None;
         }
         let [name, password, ..] = fields[..] else {
             notes.skip(line, format!("expected user{separator}password"));
-            continue;
+            return None;
         };
         // A spreadsheet quotes every field. Quotes around the password alone are part of it.
         let both = unquoted(name).zip(unquoted(password));
@@ -55,21 +62,19 @@ fn rows(text: &str, separator: char, count: usize, notes: &mut Notes) -> Vec<Row
             let cause = "Postino cannot let an account expire";
             let remedy = "delete the fields after the password";
             row.limit = expires.then(|| limits::problem(line, cause, remedy));
-            rows.push(row);
-            continue;
+            return Some(row);
         }
-        match (1..)
-            .zip(extra.split_whitespace())
-            .try_for_each(|(number, field)| extra_field(number, field, &mut row, notes))
-        {
-            Some(()) => rows.push(row),
-            None => notes.skip(
+        let mut extra = (1..).zip(extra.split_whitespace());
+        let applied =
+            extra.try_for_each(|(number, field)| extra_field(number, field, &mut row, notes));
+        if applied.is_none() {
+            notes.skip(
                 line,
                 "the quota is not understood; write it as *:storage=1G",
-            ),
+            );
         }
+        applied.map(|()| row)
     }
-    rows
 }
 
 fn unquoted(field: &str) -> Option<&str> {

@@ -6,7 +6,7 @@ const HASH: &str = "{SSHA}lRIqrvm686T7bjeqAHCSnplkOJvd6zmG";
 pub(super) fn read_with(text: &str, options: &AccountOptions) -> Vec<String> {
     let hosts = |domain: &Domain| domain.as_str() == "example.org";
     let told = |kind: &str, it: &Problem| format!("{kind} {}: {}", it.line, it.for_command_line());
-    let file = match read_accounts(text.replace("HASH", HASH).as_bytes(), options, &hosts) {
+    let file = match super::file::read_all(text.replace("HASH", HASH).as_bytes(), options, &hosts) {
         Ok(file) => file,
         Err(problem) => return vec![told("error", &problem)],
     };

@@ -1,6 +1,7 @@
 //! Exports of Exchange, read as accounts and as aliases.
 
-use crate::{AccountOptions, Mapping, Notes, Problem, read_accounts, read_aliases};
+use crate::accounts::file::read_all;
+use crate::{AccountOptions, Mapping, Notes, Problem, read_aliases};
 
 const EXPORT: &str = r#""DisplayName","Alias","PrimarySmtpAddress","RecipientTypeDetails","AccountDisabled","EmailAddresses","ForwardingSmtpAddress","DeliverToMailboxAndForward"
 "Hill, Zoë","zhill","zoe@example.org","UserMailbox","False","SIP:chat@example.org SMTP:zoe@example.org smtp:z@example.org","smtp:home@far.test","True"
@@ -32,19 +33,17 @@ fn accounts(bytes: impl AsRef<[u8]>, columns: &[&str]) -> Vec<String> {
         columns: mappings(columns),
         ..AccountOptions::default()
     };
-    told(
-        read_accounts(bytes.as_ref(), &options, &|_| true).map(|file| {
-            let all = file.accounts.iter().map(|it| {
-                let quota = it.quota.map(|it| format!(" {it}")).unwrap_or_default();
-                let disabled = if it.disabled { " disabled" } else { "" };
-                format!(
-                    "{:?} {} [{}]{quota}{disabled}",
-                    it.kind, it.address, it.name
-                )
-            });
-            (all.collect(), file.notes)
-        }),
-    )
+    told(read_all(bytes.as_ref(), &options, &|_| true).map(|file| {
+        let all = file.accounts.iter().map(|it| {
+            let quota = it.quota.map(|it| format!(" {it}")).unwrap_or_default();
+            let disabled = if it.disabled { " disabled" } else { "" };
+            format!(
+                "{:?} {} [{}]{quota}{disabled}",
+                it.kind, it.address, it.name
+            )
+        });
+        (all.collect(), file.notes)
+    }))
 }
 
 fn aliases(bytes: impl AsRef<[u8]>) -> Vec<String> {
@@ -264,7 +263,7 @@ fn a_shared_mailbox_needs_and_gets_no_password() {
         "Email,Mailbox type\na@example.org,Shared",
         "Email,Mailbox type,Password\na@example.org,Shared,secret",
     ] {
-        let file = read_accounts(text.as_bytes(), &AccountOptions::default(), &|_| true);
+        let file = read_all(text.as_bytes(), &AccountOptions::default(), &|_| true);
         assert!(file.unwrap().accounts[0].password.is_none());
     }
 }

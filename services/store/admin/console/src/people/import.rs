@@ -23,6 +23,7 @@ use postino_store_db::{Family, Space};
 use postino_store_identity::administrators::Scope;
 use postino_store_request::convert;
 use postino_store_state::model::{Rows, directory};
+use postino_types::Domain;
 use tokio::sync::Semaphore;
 use tonic::Status;
 
@@ -81,7 +82,7 @@ fn plan(
     mut planner: Planner,
 ) -> Result<(Vec<Step>, ImportReport), Status> {
     let (mut report, failure) = (ImportReport::default(), OnceCell::new());
-    let read = read_accounts(&request.file, &options(request)?, &|domain| {
+    let hosts = |domain: &Domain| {
         let key = directory::domain(space, domain.as_str());
         // A domain outside the scope looks like one that is not hosted.
         scope.covers(domain.as_str())
@@ -92,28 +93,30 @@ fn plan(
                     false
                 }
             }
-    });
+    };
+    let read = read_accounts(&request.file, &options(request)?);
+    let read = read.and_then(|mut file| Ok((file.check(&hosts)?, file)));
     if let Some(error) = failure.into_inner() {
         return Err(broken(error));
     }
-    let file = match read {
-        Ok(file) => file,
+    let (notes, file) = match read {
+        Ok(read) => read,
         Err(refusal) => {
             report.refusal = Some(problem(refusal));
             return Ok((Vec::new(), report));
         }
     };
-    if file.accounts.len() + file.notes.skipped.len() > ROWS {
+    if file.count() + notes.skipped.len() > ROWS {
         let why = format!("the file has more than {ROWS} rows; split it");
         report.refusal = Some(note(0, why));
         return Ok((Vec::new(), report));
     }
     let is_due = |line: u64| request.after_line == 0 || line > request.after_line;
     let due = |all: Vec<Problem>| all.into_iter().filter(|it| is_due(it.line)).map(problem);
-    report.skipped.extend(due(file.notes.skipped));
-    report.warnings.extend(due(file.notes.warnings).take(ROWS));
+    report.skipped.extend(due(notes.skipped));
+    report.warnings.extend(due(notes.warnings).take(ROWS));
     let (mut steps, mut planned) = (Vec::new(), Report::new("accounts", request.dry_run));
-    for account in file.accounts.into_iter().filter(|it| is_due(it.line)) {
+    for account in file.accounts().filter(|it| is_due(it.line)) {
         if !request.dry_run && steps.len() == BATCH {
             report.next_line = account.line - 1;
             for notes in [&mut report.skipped, &mut report.warnings] {
