@@ -216,8 +216,7 @@ impl Records<'_> {
         let line = start.line() + (consumed.len() - source.len()) as u64;
         let mut source = source.strip_suffix('\n').unwrap_or(source);
         let (delimiter, width) = (char::from(self.delimiter), self.fields.len());
-        let used = self.fields.iter().filter(|field| !field.is_empty());
-        let mut cells = Vec::with_capacity(used.count());
+        let mut cells = Vec::new();
         for (column, field) in self.fields.iter().enumerate() {
             let text = String::from_utf8_lossy(field);
             // The source of a cell has as many delimiters as the cell.
