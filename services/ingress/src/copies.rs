@@ -1,17 +1,19 @@
-//! The copies of one message. Each recipient is decided alone, and the results are merged
-//! (decisions/passing-on.md). There is no I/O here.
+//! The copies of one message, without I/O. [`Decided::of`] says which of a recipient's copies may be passed on
+//! (decisions/passing-on.md), [`merge()`] leaves one copy for each target, and [`decide()`] gives each its treatment.
 
+mod decide;
 mod merge;
 #[cfg(test)]
 mod tests;
 
-use postino_proto::mail::v1::{Flow, Overrides, Recipient as Target, TreatmentKind, Withheld};
+use postino_proto::mail::v1::{Overrides, Recipient as Target, Treatment, TreatmentKind, Withheld};
 use postino_proto::passage::{
     Author, By, Disposal, Facts, Link, Next, Remainder, Stop, disposal, fate, keepers,
 };
 use postino_proto::split;
 use postino_types::{Domain, EmailAddress, EnhancedStatus, Reply};
 
+pub(crate) use self::decide::{Arrival, Decision, decide};
 pub(crate) use self::merge::{Copies, Originals, merge};
 
 /// Where a copy of a message goes.
@@ -55,26 +57,28 @@ pub(crate) fn outward_link(target: &Target) -> Option<Link> {
     })
 }
 
-/// What happens to a copy of an accepted message, the mildest first.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Handling {
-    Sent,
-    Quarantined,
-    Bounced { status: String, reason: String },
-    Discarded { reason: String },
+pub(crate) fn is_copy_for(target: &Target, account: u64) -> bool {
+    target.local.is_some_and(|it| it.account == account)
 }
 
-impl Handling {
-    /// Has the queue end a copy that is bounced or discarded. Queues of earlier releases know these treatments.
-    pub(crate) fn end(&self, target: &mut Target, flow: &mut Flow) {
-        match self {
-            Self::Sent | Self::Quarantined => {}
-            Self::Bounced { status, reason } => {
-                flow.stop(target, TreatmentKind::Bounce, status, reason)
-            }
-            Self::Discarded { reason } => flow.stop(target, TreatmentKind::Drop, "", reason),
-        }
+/// Withdraws NOTIFY=SUCCESS. A DSN to a forged sender would be backscatter.
+pub(crate) fn clear_success(targets: &mut [Target]) {
+    for notify in targets.iter_mut().filter_map(|it| it.notify.as_mut()) {
+        notify.success = false;
     }
+}
+
+/// A target, and its treatment unless it simply gets the message.
+type Treated = (Option<Box<Treatment>>, Target);
+
+fn treated(target: Target, kind: TreatmentKind, status: String, reason: String) -> Treated {
+    let treatment = Treatment {
+        kind: kind.into(),
+        status,
+        reason,
+        ..Treatment::default()
+    };
+    (Some(Box::new(treatment)), target)
 }
 
 /// The copies for one recipient.
@@ -82,28 +86,18 @@ impl Handling {
 pub(crate) struct Decided {
     /// The reply to a message that has only this recipient, if that is a refusal.
     refusal: Option<Reply>,
-    copies: Vec<(Handling, Target)>,
+    copies: Vec<Treated>,
 }
 
 impl Decided {
-    /// Routing has accepted the recipient at `RCPT`, and refuses it now that it knows the header.
-    pub(crate) fn refused(recipient: Target, reply: Reply) -> Self {
-        let handling = Handling::Bounced {
-            status: reply.status().map(|it| it.to_string()).unwrap_or_default(),
-            reason: reply.lines().join(" "),
-        };
+    /// Routing has accepted the recipient at `RCPT`, and refuses it now that it knows the header. `kind` says
+    /// whether the sender gets a bounce.
+    pub(crate) fn refused(recipient: Target, kind: TreatmentKind, reply: Reply) -> Self {
+        let status = reply.status().filter(|_| kind == TreatmentKind::Bounce);
+        let status = status.map(|it| it.to_string()).unwrap_or_default();
         Self {
+            copies: vec![treated(recipient, kind, status, reply.lines().join(" "))],
             refusal: Some(reply),
-            copies: vec![(handling, recipient)],
-        }
-    }
-
-    /// The same without a bounce.
-    pub(crate) fn dropped(recipient: Target, reply: Reply) -> Self {
-        let reason = reply.lines().join(" ");
-        Self {
-            refusal: Some(reply),
-            copies: vec![(Handling::Discarded { reason }, recipient)],
         }
     }
 
@@ -112,6 +106,9 @@ impl Decided {
         let (mut passed, mut stopped, mut links) = (Vec::new(), Vec::new(), Vec::new());
         let mut refusal = None;
         for (mut target, exit) in targets {
+            if !own.spam.is_empty() {
+                clear_success(std::slice::from_mut(&mut target));
+            }
             let (mut own, mut link) = (own.clone(), outward_link(&target));
             if let Some(link) = &mut link {
                 own.forward_path = chooses_sender(*link).then_some(exit.forward_path);
@@ -142,20 +139,18 @@ impl Decided {
             refusal = passed.iter().all(has_looped).then(looped);
         }
         passed.extend(keepers(&passed, &stopped));
-        let mut copies = Vec::from_iter(passed.into_iter().map(|it| (Handling::Sent, it)));
+        let mut copies = Vec::from_iter(passed.into_iter().map(|it| (None, it)));
         for ((target, stop), link) in stopped.into_iter().zip(links) {
             let mut hops = target.paths.iter().flat_map(|it| &it.hops);
             let remainder = match is_served || hops.any(|it| it.is_account()) {
                 true => Remainder::Somebody,
                 false => Remainder::Nobody,
             };
-            let handling = match disposal(stop, link, remainder) {
-                Disposal::Quarantined => Handling::Quarantined,
-                Disposal::Discarded => Handling::Discarded {
-                    reason: stop.reason().to_owned(),
-                },
+            let kind = match disposal(stop, link, remainder) {
+                Disposal::Quarantined => TreatmentKind::Quarantine,
+                Disposal::Discarded => TreatmentKind::Drop,
             };
-            copies.push((handling, target));
+            copies.push(treated(target, kind, String::new(), stop.reason().into()));
         }
         Self { refusal, copies }
     }
@@ -168,7 +163,8 @@ impl Decided {
                 original: recipient.to_owned(),
                 ..Target::default()
             };
-            self.copies.push((Handling::Discarded { reason }, target));
+            let dropped = treated(target, TreatmentKind::Drop, String::new(), reason);
+            self.copies.push(dropped);
         }
         self
     }

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::mem;
 
 use bytes::Bytes;
-use postino_proto::mail::v1::{LocalTarget, Notify, Recipient as Target};
+use postino_proto::mail::v1::{LocalTarget, Notify, Recipient as Target, Treatment, TreatmentKind};
 use postino_types::Reply;
 
-use super::{Decided, Handling, Place};
+use super::{Decided, Place, Treated};
 
 /// Second ways to targets that one message keeps for the rules.
 const MAX_REPEATED: usize = 10_000;
@@ -23,9 +23,9 @@ pub(crate) struct Copies {
     /// The addresses among them whose copies go to the quarantine.
     pub(crate) quarantined: HashSet<String>,
     /// Those that are bounced or discarded.
-    pub(crate) ended: Vec<(Handling, Target)>,
+    pub(crate) ended: Vec<(Treatment, Target)>,
     pub(crate) originals: Originals,
-    /// The accounts on legal hold that only forward the message.
+    /// The accounts on legal hold that forward the message.
     pub(crate) held: BTreeMap<u64, LocalTarget>,
 }
 
@@ -66,7 +66,7 @@ pub(crate) fn merge(mut recipients: Vec<Decided>) -> Result<Copies, Reply> {
         return Err(refusal);
     }
     let (mut copies, mut repeated) = (Copies::default(), 0);
-    let (mut merged, mut places) = (Vec::<(Handling, Target)>::new(), HashMap::new());
+    let (mut merged, mut places) = (Vec::<Treated>::new(), HashMap::new());
     for mut copy in recipients.into_iter().flat_map(|it| it.copies) {
         // The target that carries them may get no copy.
         let held = mem::take(&mut copy.1.held).into_iter();
@@ -79,7 +79,7 @@ pub(crate) fn merge(mut recipients: Vec<Decided>) -> Result<Copies, Reply> {
                 continue;
             }
         };
-        if (&copy.0, rank(&copy.1)) < (&known.0, rank(&known.1)) {
+        if (severity(&copy), rank(&copy.1)) < (severity(known), rank(&known.1)) {
             mem::swap(known, &mut copy);
         }
         if copy.0 == known.0 {
@@ -94,17 +94,18 @@ pub(crate) fn merge(mut recipients: Vec<Decided>) -> Result<Copies, Reply> {
             copies.originals.add(again);
         }
     }
-    for (handling, mut target) in merged {
-        match handling {
-            Handling::Sent => {}
-            Handling::Quarantined => copies.quarantined.extend([target.address.clone()]),
-            Handling::Bounced { .. } | Handling::Discarded { .. } => {
+    for (treatment, mut target) in merged {
+        match treatment {
+            None => {}
+            Some(it) if it.kind() == TreatmentKind::Quarantine => {
+                copies.quarantined.insert(target.address.clone());
+            }
+            Some(it) => {
                 (target.paths, target.overrides) = (Vec::new(), None);
-                copies.ended.push((handling, target));
+                copies.ended.push((*it, target));
                 continue;
             }
         }
-        copies.held.remove(&target.local.map_or(0, |it| it.account));
         copies.targets.push(target);
     }
     copies.forget_served();
@@ -123,13 +124,20 @@ impl Copies {
         let ended = self.ended.iter().map(|(_, it)| it);
         let all = self.targets.iter().chain(ended);
         let named: HashSet<String> = all.map(|it| it.original.to_ascii_lowercase()).collect();
-        self.ended.retain(|(handling, it)| {
+        self.ended.retain(|(treatment, it)| {
             let address = it.address.to_ascii_lowercase();
             // The sender would read this record as the status of an address that they have named.
             let is_named = named.contains(&address) && !it.original.eq_ignore_ascii_case(&address);
-            matches!(handling, Handling::Bounced { .. }) || !(is_named || served.contains(&address))
+            treatment.kind() == TreatmentKind::Bounce || !(is_named || served.contains(&address))
         });
     }
+}
+
+/// Orders copies: sent, quarantined, bounced, dropped.
+fn severity((treatment, _): &Treated) -> Option<(bool, i32, &str, &str)> {
+    let it = treatment.as_deref()?;
+    let is_ended = it.kind() != TreatmentKind::Quarantine;
+    Some((is_ended, it.kind, it.status.as_str(), it.reason.as_str()))
 }
 
 /// The lower, the milder. Among equals, the smallest recipient address gives a copy its sender.

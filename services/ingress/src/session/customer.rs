@@ -20,8 +20,9 @@ fn sending_domain<'a>(origin: &'a Origin, sender: &'a ReversePath) -> Option<&'a
 
 impl Session {
     /// The value of `Envelope.customer`. It is empty if the directory does not answer, and the message is still accepted.
-    pub(super) async fn customer(&self, origin: &Origin, sender: &ReversePath) -> String {
-        match sending_domain(origin, sender).filter(|_| !self.is_probe()) {
+    pub(super) async fn customer(&self, origin: Option<&Origin>, sender: &ReversePath) -> String {
+        let domain = origin.and_then(|it| sending_domain(it, sender));
+        match domain.filter(|_| !self.is_probe()) {
             Some(domain) => self.server.clients.store.customer_of(domain).await,
             None => String::new(),
         }

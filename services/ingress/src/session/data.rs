@@ -157,7 +157,7 @@ impl Session {
             grant: None,
         };
         Ok(Letter {
-            upload: self.begin_upload(id, transaction.announced, transaction),
+            upload: self.begin_upload(id, transaction.announced, &transaction.targets),
             scanner: Scanner::new(ScanLimits::default()).reading_winmail(),
             separator: match self.server.config.syntax {
                 SyntaxMode::Strict if !self.port.is_submission() => Separator::off(),

@@ -6,7 +6,9 @@ use std::time::Duration;
 use postino_client::CallError;
 use postino_message::{Structure, claims_domain_of};
 use postino_milter::EnvelopeChange;
-use postino_proto::mail::v1::{Assessment, Passage, Recipient as Target, SenderVerdict};
+use postino_proto::mail::v1::{
+    Assessment, Passage, Recipient as Target, SenderVerdict, TreatmentKind,
+};
 use postino_proto::passage::{Author, Earlier, Facts, ReturnPath, Verdict, return_path};
 use postino_proto::routing::v1::{ResolveRequest, ResolveResponse, RewriteRequest};
 use postino_smtp::RecipientOptions;
@@ -16,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 use super::mail::Transaction;
 use super::private::APPLICATION;
 use super::rcpt::{Named, verdict};
-use super::{Session, options, unavailable};
+use super::{Session, unavailable};
 use crate::checks::{self, Outcome};
 use crate::copies::{Copies, Decided, Exit, merge, outward_link};
 use crate::server::Port;
@@ -38,12 +40,12 @@ pub(super) struct Message<'a> {
 type Exits = HashMap<Option<String>, Exit>;
 
 impl Session {
-    /// The copies of a message. There are none if milters have removed every recipient.
-    pub(super) async fn decide_copies(
+    /// The reverse-path and the copies of a message. There are none if milters have removed every recipient.
+    pub(super) async fn gather_copies(
         &self,
         transaction: &mut Transaction,
         message: Message<'_>,
-    ) -> Result<Copies, Reply> {
+    ) -> Result<(String, Copies), Reply> {
         let is_disowned = self.review_handover(transaction, message).await?;
         if !message.outcome.envelope_changes.is_empty() {
             Box::pin(self.readdress(transaction, &message.outcome.envelope_changes)).await?;
@@ -86,17 +88,15 @@ impl Session {
                         Ok(targets) => named.lead_to(targets),
                         Err(reply) if reply.code() < 500 => return Err(reply),
                         Err(reply) => {
-                            decided.push(match named.is_added {
-                                true => Decided::dropped(named.itself(), reply),
-                                false => Decided::refused(named.itself(), reply),
-                            });
+                            let kind = match named.is_added {
+                                true => TreatmentKind::Drop,
+                                false => TreatmentKind::Bounce,
+                            };
+                            decided.push(Decided::refused(named.itself(), kind, reply));
                             continue;
                         }
                     }
                 }
-            }
-            if !own.spam.is_empty() {
-                options::clear_success(&mut named.targets);
             }
             let mut targets = Vec::new();
             for target in std::mem::take(&mut named.targets) {
@@ -107,7 +107,8 @@ impl Session {
             }
             decided.push(Decided::of(facts, &own, targets).with_withheld(&named.address, withheld));
         }
-        merge(decided)
+        transaction.targets = Vec::new();
+        Ok((sender, merge(decided)?))
     }
 
     /// Whether the client's mail may go anywhere, with its own sender.

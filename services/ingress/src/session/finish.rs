@@ -4,11 +4,9 @@ use postino_message::{
     Structure, date_field, deliver, message_id_field, message_ids, missing_fields,
     return_path_field,
 };
-use postino_proto::mail::v1::{
-    Assessment, EmailContent, Envelope, Origin, Screening, TraceContext,
-};
+use postino_proto::mail::v1::{EmailContent, Envelope, TraceContext};
 use postino_proto::store::v1::{AcceptFinish, TrackingEvent};
-use postino_smtp::{BodyKind, Content, DataSummary};
+use postino_smtp::DataSummary;
 use postino_telemetry::mark;
 use postino_telemetry::propagate::span_to_record;
 use postino_types::QueueId;
@@ -16,6 +14,7 @@ use postino_types::QueueId;
 use super::Session;
 use super::data::Trace;
 use super::mail::Transaction;
+use crate::copies::Decision;
 use crate::received::received_field;
 
 /// What the last step of handing over is made from.
@@ -25,19 +24,12 @@ pub(super) struct Finish<'a> {
     pub(super) transaction: &'a Transaction,
     pub(super) structure: &'a Structure,
     pub(super) summary: DataSummary,
-    pub(super) origin: &'a Origin,
-    /// See `Envelope.customer`.
-    pub(super) customer: &'a str,
+    pub(super) decision: &'a Decision,
     pub(super) trace: &'a Trace,
     /// The fields that checks add above the trace field.
     pub(super) top: &'a [u8],
     /// The header block, if the chunks start after it; otherwise empty.
     pub(super) header: &'a [u8],
-    pub(super) spam: bool,
-    pub(super) assessment: &'a Assessment,
-    pub(super) screening: Screening,
-    /// Whether the header has 8-bit bytes after its edits.
-    pub(super) eight_bit: bool,
 }
 
 impl Finish<'_> {
@@ -77,11 +69,13 @@ impl Finish<'_> {
 
     /// What the transaction's span tells of the letter, under the id that it got.
     pub(super) fn describe(&self, id: QueueId) {
-        let Transaction { span, targets, .. } = self.transaction;
+        let (span, envelope) = (&self.transaction.span, &self.decision.envelope);
         span.record("mail.queue_id", tracing::field::display(id));
         span.record("mail.size", self.summary.size);
-        span.record("mail.recipients", targets.len());
-        span.record("smtp.protocol", self.origin.protocol.as_str());
+        span.record("mail.recipients", envelope.recipients.len());
+        if let Some(origin) = &envelope.origin {
+            span.record("smtp.protocol", origin.protocol.as_str());
+        }
         if let Some(message_id) = self.message_id(id) {
             span.record("email.message_id", message_id);
         }
@@ -90,38 +84,23 @@ impl Finish<'_> {
             "mail.recipient",
             self.transaction.named.iter().map(|it| &it.address),
         );
-        if self.spam {
+        if envelope.spam {
             mark::text(span, "spam.verdict", "junk");
         }
     }
 
     fn envelope(&self, accepted_ms: u64) -> Envelope {
-        let eight_bit = self.transaction.body == BodyKind::EightBitMime
-            || self.summary.content == Content::EightBit
-            || self.eight_bit;
-        let mut recipients = self.transaction.targets.clone();
-        if let Some(first) = recipients.first_mut() {
-            first.held = self.transaction.held.values().copied().collect();
+        let mut envelope = self.decision.envelope.clone();
+        if let Some(first) = envelope.recipients.first_mut() {
+            first.held = self.decision.held.values().copied().collect();
         }
+        let originals = &self.decision.originals;
         Envelope {
-            reverse_path: self.transaction.reverse_path.to_string(),
-            recipients,
-            delivery_fields: self
-                .transaction
-                .originals
-                .delivery_fields(&self.transaction.targets),
-            eight_bit,
+            delivery_fields: originals.delivery_fields(&envelope.recipients),
             accepted_ms,
             release_ms: self.session.release_ms(),
-            awaits_room: self.session.awaits_room() || self.transaction.quota_deferral.is_some(),
-            spam: self.spam,
-            assessment: Some(self.assessment.clone()),
-            screening: Some(self.screening),
-            origin: Some(self.origin.clone()),
-            customer: self.customer.to_owned(),
-            flow: self.transaction.ruling.flow.clone(),
             delay: Some(self.transaction.stopwatch.read()),
-            ..Envelope::default()
+            ..envelope
         }
     }
 
@@ -146,7 +125,7 @@ impl Finish<'_> {
     }
 
     fn is_forwarded(&self) -> bool {
-        let mut targets = self.transaction.targets.iter();
+        let mut targets = self.decision.envelope.recipients.iter();
         targets.any(|target| target.local.is_none() && !target.is_relayed())
     }
 
@@ -165,15 +144,12 @@ impl Finish<'_> {
 
     /// What is stored beside the letter in mailboxes; nothing if no recipient is local.
     fn email(&self, prefix: &[u8]) -> Option<EmailContent> {
-        let is_local = self
-            .transaction
-            .targets
-            .iter()
-            .any(|target| target.local.is_some());
+        let mut targets = self.decision.envelope.recipients.iter();
+        let is_local = targets.any(|target| target.local.is_some());
         let return_path = return_path_field(&self.transaction.reverse_path);
         let email = is_local
             .then(|| EmailContent::from(deliver(self.structure, prefix, return_path.as_bytes())))?;
-        let Some(edits) = &self.transaction.ruling.local_edits else {
+        let Some(edits) = &self.decision.local_edits else {
             return Some(email);
         };
         let header = [prefix, &self.structure.header[..]].concat();

@@ -79,7 +79,7 @@ impl Session {
         &self,
         granted: Granted,
         letter: &mut Letter,
-        transaction: &mut Transaction,
+        targets: &mut Vec<Recipient>,
     ) -> Result<Vec<Edit>, Reply> {
         let Granted { author, owner } = granted;
         letter.origin.grant = Some(AuthorGrant {
@@ -96,7 +96,7 @@ impl Session {
             .map_err(|it| self.sender_unchecked(it))?;
         // As a recipient, the copy is delivered exactly once, and only if the message is sent.
         if let Some(entry) = entry.filter(|it| !it.is_group) {
-            transaction.targets.push(Recipient {
+            targets.push(Recipient {
                 address: entry.address,
                 local: Some(LocalTarget {
                     account: entry.id,

@@ -6,11 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use postino_client::{AcceptUpload, CallError, Stopwatch, UploadError};
 use postino_message::{Limits, Scanner};
-use postino_proto::mail::v1::{DelayStep, EmailContent, Screening};
+use postino_proto::mail::v1::{DelayStep, EmailContent, Envelope, Recipient, Screening};
 use postino_proto::store::v1::{AcceptResponse, ResolveAcceptRequest, TrackingEvent};
 use postino_proto::{Fault, FaultKind, Reason};
-use postino_smtp::DataSummary;
 use postino_smtp::server::HandOver;
+use postino_smtp::{BodyKind, DataSummary};
 use postino_types::{EnhancedStatus, Permanence, QueueId, Reply};
 use tokio::time::{Instant, timeout};
 use tonic::Code;
@@ -22,9 +22,10 @@ use super::finish::Finish;
 use super::from::Authorship;
 use super::header::replace_header;
 use super::mail::Transaction;
-use super::rules::Arrival;
+use super::rules::Content;
 use super::{Session, unavailable};
 use crate::checks::{Edit, Outcome, Verdict, edited};
+use crate::copies::Arrival;
 
 /// Before a shard that may have a letter gets it again: it may be busy.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -35,10 +36,10 @@ const GIVEN_UP: &str = "the store has not committed the message in time";
 
 impl Session {
     /// Begins an upload. Only a delegated message must keep its id, and so its shard.
-    pub(super) fn begin_upload(&self, id: QueueId, size: u64, to: &Transaction) -> AcceptUpload {
+    pub(super) fn begin_upload(&self, id: QueueId, size: u64, to: &[Recipient]) -> AcceptUpload {
         let mut upload = self.server.clients.store.accept(id, size);
         // A group counts too: it names shard 0, and its members are on any.
-        let mut local = to.targets.iter().filter_map(|target| target.local.as_ref());
+        let mut local = to.iter().filter_map(|target| target.local.as_ref());
         if local.any(|local| local.shard != id.shard().get()) {
             upload = upload.shared();
         }
@@ -79,7 +80,7 @@ impl Session {
         Ok(outcome)
     }
 
-    /// Stores a message as the checks have decided.
+    /// Gathers the facts about a message, has its copies decided, and stores it.
     async fn store(
         &self,
         mut letter: Letter,
@@ -93,7 +94,7 @@ impl Session {
             return Ok(first);
         }
         let discarded_for = outcome.discarded_for;
-        transaction.check_quota(discarded_for)?;
+        let is_over_quota = transaction.check_quota(discarded_for)?;
         if self.is_probe() {
             // A filter may refuse it, but not copy it elsewhere, or send it to Junk or the quarantine.
             outcome = Outcome::default();
@@ -125,6 +126,7 @@ impl Session {
             }
             (None, None) => self.check_from(transaction, &structure).await?,
         };
+        let (mut edits, outcome) = (std::mem::take(&mut outcome.edits), outcome);
         let assessment = self.assess(&structure, &outcome, authorship);
         let message = Message {
             structure: &structure,
@@ -132,68 +134,67 @@ impl Session {
             assessment: &assessment,
             is_passed_on,
         };
-        let copies = Box::pin(self.decide_copies(transaction, message)).await?;
+        let (reverse_path, mut copies) = Box::pin(self.gather_copies(transaction, message)).await?;
         if copies.targets.is_empty() {
             self.track_discarded(first).await?;
             return Ok(first);
         }
         self.admit_remote(&copies.targets).await?;
-        (transaction.targets, transaction.held) = (copies.targets, copies.held);
-        transaction.originals = copies.originals;
-        let spam = outcome.is_junk();
-        // Tracking must see the targets as the envelope has them, or it misses their delivery.
-        if outcome.may_be_forged || spam || transaction.reverse_path.is_null() {
-            super::options::clear_success(&mut transaction.targets);
-        }
+        let mut recipients = std::mem::take(&mut copies.targets);
         if let Some(granted) = granted {
-            let edits = Box::pin(self.use_grant(granted, &mut letter, transaction));
-            outcome.edits.extend(edits.await?);
+            edits.extend(Box::pin(self.use_grant(granted, &mut letter, &mut recipients)).await?);
         }
         let mut header = letter.header.block();
-        let edited = edited(&header, &outcome.edits);
-        let mut eight_bit =
-            !edited.top.is_ascii() || edited.header.as_ref().is_some_and(|h| !h.is_ascii());
+        let edited = edited(&header, &edits);
+        let mut eight_bit = transaction.body == BodyKind::EightBitMime
+            || summary.content == postino_smtp::Content::EightBit
+            || !edited.top.is_ascii()
+            || edited.header.as_ref().is_some_and(|h| !h.is_ascii());
         if let Some(new) = edited.header {
             replace_header(&mut structure, &header, &new);
             header = new.into();
         }
-        let body = outcome.edits.iter().rev().find_map(|edit| match edit {
+        let body = edits.iter().rev().find_map(|edit| match edit {
             Edit::ReplaceBody(body) => Some(body),
             _ => None,
         });
         if let Some(body) = body {
             (structure, winmail) = self
-                .replace_body(&mut letter, transaction, &header, body)
+                .replace_body(&mut letter, &recipients, &header, body)
                 .await?;
             summary.size = structure.size;
             eight_bit |= !body.is_ascii();
             part_headers.clear();
         }
-        let screening = Screening {
-            may_be_forged: outcome.may_be_forged,
-            dmarc_failed: !outcome.dmarc_failures.is_empty(),
+        let envelope = Envelope {
+            reverse_path,
+            recipients,
+            eight_bit,
+            awaits_room: self.awaits_room() || is_over_quota,
+            spam: outcome.is_junk(),
+            origin: Some(letter.origin),
+            assessment: Some(assessment),
+            screening: Some(Screening {
+                may_be_forged: outcome.may_be_forged,
+                dmarc_failed: !outcome.dmarc_failures.is_empty(),
+            }),
+            ..Envelope::default()
         };
         let arrival = Arrival {
-            origin: &letter.origin,
-            assessment: &assessment,
-            screening,
-            spam,
             quarantine: outcome.quarantine.as_deref(),
-            unforwarded: &copies.quarantined,
+            discarded_for,
+            is_header_whole: structure.root().header.len() <= structure.header.len() as u64 + 2,
+        };
+        let content = Content {
             structure: &structure,
             top: &edited.top,
             part_headers,
             winmail,
             whole: (letter.sent == 0).then_some([&header[..], &letter.pending[..]]),
         };
-        self.apply_rules(transaction, arrival).await?;
-        for (handling, mut target) in copies.ended {
-            handling.end(&mut target, transaction.ruling.flow.get_or_insert_default());
-            transaction.targets.push(target);
-        }
-        if let Some(account) = discarded_for {
-            transaction.drop_report(account);
-        }
+        let deciding =
+            self.decide_with_rules(envelope, copies, arrival, content, &transaction.span);
+        let mut decision = deciding.await?;
         // If no byte has gone to the store, the header can still lead the chunks.
         let kept = (letter.sent == 0).then(|| {
             let whole = Bytes::from([&std::mem::take(&mut header)[..], &letter.pending].concat());
@@ -201,23 +202,17 @@ impl Session {
             pieces.collect::<Vec<_>>()
         });
         drop((letter.header, letter.pending));
-        let customer = self
-            .customer(&letter.origin, &transaction.reverse_path)
-            .await;
+        let origin = decision.envelope.origin.as_ref();
+        decision.envelope.customer = self.customer(origin, &transaction.reverse_path).await;
         let finish = Finish {
             session: self,
             transaction,
             structure: &structure,
             summary,
-            origin: &letter.origin,
-            customer: &customer,
+            decision: &decision,
             trace: &letter.trace,
             top: &edited.top,
             header: &header,
-            spam,
-            assessment: &assessment,
-            screening,
-            eight_bit,
         };
         let mut id = first;
         let handed = self
@@ -309,7 +304,7 @@ impl Session {
                 }
             };
             upload = match tie {
-                Tie::Loose => self.begin_upload(next, size, finish.transaction),
+                Tie::Loose => self.begin_upload(next, size, &finish.decision.envelope.recipients),
                 // The first copy can still be committed, so this one must keep its id.
                 Tie::Tied => store.accept(next, size),
             };
@@ -391,7 +386,10 @@ async fn send(
     let customer = customer.map(Cow::into_owned);
     let response = upload.finish(step).instrument(span).await?;
     if let Some(customer) = customer {
-        let (metrics, targets) = (&session.server.metrics, &finish.transaction.targets);
+        let (metrics, targets) = (
+            &session.server.metrics,
+            &finish.decision.envelope.recipients,
+        );
         metrics.accepted_from(&customer, targets.len() as u64);
     }
     Ok(response)

@@ -1,10 +1,10 @@
 //! `MAIL`: may this client use this sender?
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use postino_client::Stopwatch;
-use postino_proto::mail::v1::{DelayStep, LocalTarget, Recipient as Target};
+use postino_proto::mail::v1::{DelayStep, Recipient as Target};
 use postino_proto::routing::v1::CheckSenderRequest;
 use postino_proto::store::v1::AccountState;
 use postino_proto::store::v1::lookup_response::Entry;
@@ -18,10 +18,9 @@ use tracing::{Instrument, Span};
 use super::Session;
 use super::options::Options;
 use super::rcpt::Named;
-use super::rules::Ruling;
 use super::sender_spf::SenderSpf;
 use crate::checks::{Client, Mail};
-use crate::copies::{Originals, Place};
+use crate::copies::Place;
 use crate::server::Port;
 
 /// How long a sender check waits for this process's directory cache before it asks routing.
@@ -39,17 +38,13 @@ pub(super) struct Transaction {
     pub(super) announced: u64,
     /// The accepted recipients, each with all its targets.
     pub(super) named: Vec<Named>,
-    /// Where the letter goes, each place once. The end of data replaces those of `RCPT`.
+    /// The targets of `RCPT`, each place once. The end of data takes them.
     pub(super) targets: Vec<Target>,
     /// The places of `RCPT`.
     pub(super) places: HashSet<Place>,
     /// The number of further ways to them.
     pub(super) repeated: usize,
-    pub(super) originals: Originals,
-    pub(super) ruling: Ruling,
     pub(super) options: Box<Options>,
-    /// The accounts on legal hold that only forward the message.
-    pub(super) held: BTreeMap<u64, LocalTarget>,
     /// The first recipient's mailbox is full. It was accepted because the message may be a report.
     pub(super) quota_deferral: Option<Reply>,
     /// What was refused last.
@@ -178,10 +173,7 @@ impl Session {
                     targets: Vec::new(),
                     named: Vec::new(),
                     repeated: 0,
-                    held: BTreeMap::new(),
                     places: HashSet::new(),
-                    originals: Originals::default(),
-                    ruling: Ruling::default(),
                     options: Options::new(
                         self.machine.mail_options(),
                         mail.internationalized == Internationalized::Yes,

@@ -6,6 +6,8 @@ use postino_proto::mail::v1::{
 };
 use postino_smtp::{MailOptions, RecipientOptions, Returned};
 
+use crate::copies::clear_success;
+
 /// What a client has asked for in one transaction.
 #[derive(Debug, Default)]
 pub(super) struct Options {
@@ -93,13 +95,6 @@ pub(super) fn apply(given: &RecipientOptions, targets: &mut [Target]) {
             failure: notify.failure,
             delay: notify.delay,
         });
-    }
-}
-
-/// Withdraws NOTIFY=SUCCESS. A DSN to a forged sender would be backscatter.
-pub(super) fn clear_success(targets: &mut [Target]) {
-    for notify in targets.iter_mut().filter_map(|it| it.notify.as_mut()) {
-        notify.success = false;
     }
 }
 

@@ -1,11 +1,11 @@
 //! Replacing the body of a message at the end of data.
 
 use postino_message::{Limits, Scanner, Structure, WinmailFiles};
+use postino_proto::mail::v1::Recipient as Target;
 use postino_types::Reply;
 
 use super::Session;
 use super::data::Letter;
-use super::mail::Transaction;
 
 impl Session {
     /// Gives the message another body, and returns its structure under the edited `header`.
@@ -15,7 +15,7 @@ impl Session {
     pub(super) async fn replace_body(
         &self,
         letter: &mut Letter,
-        transaction: &Transaction,
+        targets: &[Target],
         header: &[u8],
         body: &[u8],
     ) -> Result<(Structure, WinmailFiles), Reply> {
@@ -27,7 +27,7 @@ impl Session {
                 tracing::warn!(%error, "a replaced body cannot be stored");
                 self.fail(error)
             })?;
-            (letter.upload, letter.sent) = (self.begin_upload(id, size, transaction), 0);
+            (letter.upload, letter.sent) = (self.begin_upload(id, size, targets), 0);
         }
         let mut scanner = Scanner::new(Limits::default()).reading_winmail();
         scanner.feed(header);

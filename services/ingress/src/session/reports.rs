@@ -1,7 +1,6 @@
 //! Bounces and complaints about mail from applications: they are read although the account's mailbox is
 //! full, and the account may discard them.
 
-use postino_proto::mail::v1::{Recipient as Target, TreatmentKind};
 use postino_proto::routing::v1::resolve_response::Verdict as Answer;
 use postino_proto::routing::v1::{ResolveRequest, ResolveResponse};
 use postino_proto::store::v1::{Account, GetApiUseRequest};
@@ -9,9 +8,7 @@ use postino_types::{EnhancedStatus, Reply};
 
 use super::mail::Transaction;
 use crate::Clients;
-
-/// Why a report is not delivered, for `postino trace`.
-const DISCARDED: &str = "the report is recorded as an event, and the account discards reports";
+use crate::copies::is_copy_for;
 
 /// A recipient that routing has deferred for its quota.
 pub(super) struct Full {
@@ -53,29 +50,14 @@ pub(super) async fn full_mailbox(
     used.ok()?.has_key.then_some(Full { answer, deferral })
 }
 
-fn is_copy_for(target: &Target, account: u64) -> bool {
-    target.local.is_some_and(|it| it.account == account)
-}
-
 impl Transaction {
     /// The deferral that was due at `RCPT`, unless the copy is discarded. SMTP has one reply for all
-    /// recipients, so beside others the queue defers that copy.
-    pub(super) fn check_quota(&mut self, discarded_for: Option<u64>) -> Result<(), Reply> {
+    /// recipients, so beside others the result is true, and the queue defers that copy.
+    pub(super) fn check_quota(&self, discarded_for: Option<u64>) -> Result<bool, Reply> {
         match (&self.quota_deferral, &self.targets[..]) {
-            (Some(_), [full, ..]) if discarded_for.is_some_and(|it| is_copy_for(full, it)) => {
-                self.quota_deferral = None;
-                Ok(())
-            }
+            (_, [full, ..]) if discarded_for.is_some_and(|it| is_copy_for(full, it)) => Ok(false),
             (Some(deferral), [_]) => Err(deferral.clone()),
-            _ => Ok(()),
-        }
-    }
-
-    /// Has the queue drop the account's copy, and record that.
-    pub(super) fn drop_report(&mut self, account: u64) {
-        if let Some(target) = self.targets.iter_mut().find(|it| is_copy_for(it, account)) {
-            let flow = self.ruling.flow.get_or_insert_default();
-            flow.stop(target, TreatmentKind::Drop, "", DISCARDED);
+            (deferral, _) => Ok(deferral.is_some()),
         }
     }
 }

@@ -171,7 +171,7 @@ impl Session {
             queue_id: id.to_string(),
             message_id: finish.message_id(id).unwrap_or_default(),
             size: finish.summary.size,
-            customer: finish.customer.to_owned(),
+            customer: finish.decision.envelope.customer.clone(),
             release_ms: self.release_ms(),
             reason: "250 2.0.0 queued".to_owned(),
             ..self.event(TrackingKind::Accepted)
@@ -190,9 +190,10 @@ impl Session {
         response: &AcceptResponse,
         took: Duration,
     ) {
-        let mailbox = if finish.spam { "Junk" } else { "INBOX" };
-        let (tracker, targets) = (&self.server.tracker, &finish.transaction.targets);
-        if let Some(flow) = &finish.transaction.ruling.flow {
+        let envelope = &finish.decision.envelope;
+        let mailbox = if envelope.spam { "Junk" } else { "INBOX" };
+        let (tracker, targets) = (&self.server.tracker, &envelope.recipients);
+        if let Some(flow) = &envelope.flow {
             outcome_spans::quarantined(&event.queue_id, &flow.quarantined(targets));
         }
         // The queue delivers a scheduled message or a probe's, and records that.
