@@ -178,10 +178,29 @@ mod tests {
         assert_eq!(Command::parse(b"USER \xff"), Err(CommandError::Arguments));
     }
 
+    const KEYWORDS: &[&str] = &[
+        "USER", "PASS", "AUTH", "CAPA", "STLS", "STAT", "LIST", "UIDL", "RETR", "TOP", "DELE",
+        "NOOP", "RSET", "QUIT",
+    ];
+
+    fn any_argument() -> impl Strategy<Value = Vec<u8>> {
+        prop_oneof![
+            3 => "[0-9]{1,12}".prop_map(String::into_bytes),
+            2 => "[-+=0aé \t]{0,4}".prop_map(String::into_bytes),
+            1 => prop::collection::vec(any::<u8>(), 0..8),
+        ]
+    }
+
     proptest! {
         #[test]
-        fn no_line_panics(line in proptest::collection::vec(any::<u8>(), 0..40)) {
-            let _ = Command::parse(&line);
+        fn no_line_panics(
+            keyword in prop::sample::select(KEYWORDS),
+            arguments in prop::collection::vec(any_argument(), 0..4),
+        ) {
+            let rest = arguments.join(&b' ');
+            let _ = Command::parse(&rest);
+            let line = [keyword.as_bytes(), &b" "[..], &rest[..]].concat();
+            prop_assert_ne!(Command::parse(&line), Err(CommandError::Unknown));
         }
     }
 }

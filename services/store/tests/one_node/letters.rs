@@ -611,11 +611,18 @@ async fn a_copy_is_made_to_the_end_although_nobody_waits_for_it() {
         target: "Sent".into(),
         if_mod_seq: None,
     };
-    let mut mail = node.mail.clone();
-    let call = tokio::spawn(async move { mail.copy_messages(copy).await });
-    filled(&mut node, alice, "Sent", 1).await;
-    call.abort();
-    filled(&mut node, alice, "Sent", COUNT).await;
+    // A call that ends before the abort proves nothing, and is repeated.
+    let (mut copied, mut was_running) = (0, false);
+    while !was_running {
+        assert!(copied < 5 * COUNT, "each call has ended before its abort");
+        let (mut mail, copy) = (node.mail.clone(), copy.clone());
+        let call = tokio::spawn(async move { mail.copy_messages(copy).await });
+        filled(&mut node, alice, "Sent", copied + 1).await;
+        call.abort();
+        was_running = call.await.is_err_and(|error| error.is_cancelled());
+        copied += COUNT;
+        filled(&mut node, alice, "Sent", copied).await;
+    }
     node.stop().await;
 }
 

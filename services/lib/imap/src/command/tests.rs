@@ -386,10 +386,42 @@ pub(crate) fn any_search_key() -> impl Strategy<Value = SearchKey> {
     })
 }
 
+/// Commands up to an argument, for those that [`known_commands`] lacks.
+const BEGINNINGS: &str = "EXAMINE |SELECT a (|DELETE |SUBSCRIBE |LSUB |COPY |UID SEARCH RETURN (|SORT (|\
+    THREAD |NOTIFY SET (|COMPRESS |GETQUOTA |SETQUOTA a (|GETMETADATA |SETMETADATA a (|SETACL a |LISTRIGHTS ";
+
+/// A command that is cut after its keyword, or after any later space.
+fn any_beginning() -> impl Strategy<Value = &'static str> {
+    let mut all = Vec::from_iter(BEGINNINGS.split('|'));
+    for (text, _) in known_commands() {
+        let cuts = text.match_indices(' ').map(|(at, _)| &text[..=at]);
+        all.extend(cuts.filter(|it| *it != "UID "));
+    }
+    prop::sample::select(all)
+}
+
+/// A word of a known command, a number, punctuation, or any bytes.
+fn any_token() -> impl Strategy<Value = Vec<u8>> {
+    let known = known_commands().into_iter();
+    let words = Vec::from_iter(known.flat_map(|(text, _)| text.split([' ', '(', ')'])));
+    prop_oneof![
+        4 => prop::sample::select(words).prop_map(|word| word.as_bytes().to_vec()),
+        2 => "[0-9]{1,21}".prop_map(String::into_bytes),
+        2 => r#"[()\[\]{}<>"\\*%$&:,.+-]{1,3}"#.prop_map(String::into_bytes),
+        1 => prop::collection::vec(any::<u8>(), 0..8),
+    ]
+}
+
 proptest! {
     #[test]
-    fn no_bytes_panic(bytes in prop::collection::vec(any::<u8>(), 0..60)) {
-        let _ = parse(&bytes);
+    fn no_arguments_panic(
+        beginning in any_beginning(),
+        tokens in prop::collection::vec(any_token(), 0..6),
+    ) {
+        let rest = tokens.join(&b' ');
+        let _ = parse(&rest);
+        let line = [beginning.as_bytes(), &rest[..]].concat();
+        prop_assert_ne!(parse(&line).err(), Some(SyntaxError("unknown command")));
     }
 
     #[test]
