@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn twins_and_messages_that_differ_late_have_different_keys() {
-        let [one, other] = [b'a', b'b'].map(|last| [vec![b'x'; 5000], vec![last]].concat());
+        let [one, other] = b"ab".map(|last| [vec![b'x'; 5000], vec![last]].concat());
         let mut keys = Keys::default();
         let (first, second) = (key(&mut keys, &one), key(&mut keys, &one));
         assert_ne!(first, second);
