@@ -360,6 +360,7 @@ mod tests {
             ..DocumentWrite::default()
         }];
         let command = Kind::WriteDocuments(WriteDocumentsCommand { account: 1, writes });
-        assert_eq!(postino_store_state::levels::needed(&command), 9);
+        let level = postino_store_state::apply::commands::needed_level(&command);
+        assert_eq!(level, 9);
     }
 }

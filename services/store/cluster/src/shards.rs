@@ -13,8 +13,8 @@ use postino_proto::store::v1::{ProposeRequest, ReadIndexRequest, RefusalKind, Re
 use postino_proto::{Fault, FaultKind};
 use postino_store_db::{Db, DbError, ShareId, Snapshot, Space};
 use postino_store_raft::{Applied, Group, Proposal, ProposeError, RaftNode, applied_index};
+use postino_store_state::apply::commands;
 use postino_store_state::command;
-use postino_store_state::levels;
 use postino_store_state::notify::Notifier;
 use postino_store_state::row_changes::{Table, Watch};
 use postino_telemetry::{Role, mark};
@@ -215,7 +215,7 @@ impl Shards {
             self.check_serving(shard)?;
         }
         let known = self.inner.cluster.levels();
-        let needed = levels::needed(kind);
+        let needed = commands::needed_level(kind);
         let (needed, allowed) = match kind {
             // The first level goes without a look.
             _ if needed <= known.lowest => return Ok(()),
@@ -614,7 +614,7 @@ impl Shards {
 
 /// A command as it is proposed.
 fn proposal(kind: Kind, body: Option<Bytes>) -> Proposal {
-    let (urgent, account) = (command::is_urgent(&kind), command::account(&kind));
+    let (urgent, account) = (commands::is_urgent(&kind), commands::account(&kind));
     let proposal = Proposal::new(command::encode(kind))
         .urgently(urgent)
         .of(account);

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use postino_proto::sharing::ACTOR;
 use postino_proto::store::v1::command::Kind;
 use postino_store_request::acls;
-use postino_store_state::command;
+use postino_store_state::apply::commands;
 use tonic::{Request, Status};
 
 use super::MailboxService;
@@ -27,7 +27,7 @@ impl MailboxService {
 
     /// The command to propose: `kind` itself for the account's owner.
     pub(crate) async fn attributed(&self, kind: Kind) -> Result<Kind, Status> {
-        let account = command::account(&kind).unwrap_or(0);
+        let account = commands::account(&kind).unwrap_or(0);
         Ok(acls::attributed(kind, self.principals_in(account).await?))
     }
 

@@ -2,6 +2,7 @@
 
 use postino_proto::store::v1::command::Kind;
 use postino_proto::store::v1::{Sequence, SequencedCommand};
+use postino_store_state::apply::commands;
 use postino_store_state::command;
 
 /// The command to propose: `kind` itself without a number.
@@ -10,9 +11,9 @@ pub(crate) fn sequenced(kind: Kind, sequence: Option<Sequence>) -> Kind {
         return kind;
     }
     Kind::Sequenced(SequencedCommand {
-        account: command::account(&kind).unwrap_or(0),
+        account: commands::account(&kind).unwrap_or(0),
         sequence,
-        urgent: command::is_urgent(&kind),
+        urgent: commands::is_urgent(&kind),
         command: command::encode(kind),
     })
 }

@@ -1,5 +1,5 @@
 //! The persisted formats of a shard: its rows (`model`), the commands of its log (`command`), and the
-//! feature level that each needs (`levels`). `postino-store-state` applies the commands, and re-exports
+//! feature levels (`levels`). `postino-store-state` applies the commands, and re-exports
 //! these modules.
 
 pub mod command;

@@ -7,7 +7,6 @@ use postino_proto::store::v1::DeliverTarget;
 use postino_proto::store::v1::command::Kind;
 
 use crate::command::{self, CommandError};
-use crate::levels;
 
 /// Set in the number of each separate body. The command's number and the body's position follow.
 const SEPARATE: u32 = 1 << 31;
@@ -15,15 +14,15 @@ const SEPARATE: u32 = 1 << 31;
 /// The separate bodies of an encoded command, each with its number within the log entry. `number` is that of
 /// the command.
 pub fn bodies(command: Bytes, number: u32) -> Result<Vec<(u32, Bytes)>, CommandError> {
-    let kinds = std::iter::successors(Some(command::decode(command)?), levels::wrapped);
+    let kinds = std::iter::successors(Some(command::decode(command)?), command::wrapped);
     let texts = kinds.flat_map(|kind| of(&kind));
     let positions = (0..=u32::from(u16::MAX)).filter(|_| number < SEPARATE >> 16);
     let numbers = positions.map(|position| SEPARATE | (number << 16) | position);
     Ok(numbers.zip(texts).collect())
 }
 
-/// Without those of a wrapped command. The order must never change.
-pub(crate) fn of(kind: &Kind) -> Vec<Bytes> {
+/// The separate bodies of a command, without those of a wrapped one. The order must never change.
+pub fn of(kind: &Kind) -> Vec<Bytes> {
     match kind {
         Kind::Accept(it) => planned(&it.local),
         Kind::Deliver(it) => planned(&it.targets),
@@ -77,7 +76,6 @@ mod tests {
             command: command::encode(change),
             ..DelegatedCommand::default()
         });
-        assert_eq!(levels::needed(&delegated), levels::SEPARATE_BODIES);
         let expected = [(0x8003_0000, Bytes::from("a")), (0x8003_0001, "b".into())];
         assert_eq!(bodies(command::encode(delegated), 3).unwrap(), expected);
 

@@ -12,6 +12,7 @@ use postino_proto::{Fault, FaultKind};
 use postino_store_cluster::shards::{Shards, broken, unexpected};
 use postino_store_db::{DbError, Space};
 use postino_store_raft::Group;
+use postino_store_state::apply::commands;
 use postino_store_state::command;
 use postino_store_state::model::acls::{self, AclRow};
 use postino_store_state::model::{Rows, mailbox};
@@ -29,9 +30,9 @@ pub fn attributed(kind: Kind, delegate: Option<Vec<u64>>) -> Kind {
         return kind;
     };
     Kind::Delegated(DelegatedCommand {
-        account: command::account(&kind).unwrap_or(0),
+        account: commands::account(&kind).unwrap_or(0),
         principals,
-        urgent: command::is_urgent(&kind),
+        urgent: commands::is_urgent(&kind),
         command: command::encode(kind),
     })
 }

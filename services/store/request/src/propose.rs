@@ -7,6 +7,7 @@ use postino_proto::store::v1::{
 };
 use postino_store_cluster::shards::{self, propose_to};
 use postino_store_raft::Proposal;
+use postino_store_state::apply::commands;
 use postino_store_state::command;
 use postino_types::ShardId;
 use tonic::{Request, Response, Status};
@@ -45,8 +46,8 @@ impl Shards for ShardService {
         let proposal = Proposal {
             command: request.command,
             body: Some(request.body).filter(|body| !body.is_empty()),
-            urgent: command::is_urgent(&kind),
-            account: command::account(&kind),
+            urgent: commands::is_urgent(&kind),
+            account: commands::account(&kind),
         };
         let answer = propose_to(&group, proposal).await?;
         Ok(Response::new(ProposeResponse { answer }))

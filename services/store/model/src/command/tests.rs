@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use postino_proto::store::v1 as proto;
+use postino_proto::store::v1::application_command::Change as ApplicationChange;
+use postino_proto::store::v1::collection_change::Change;
+use postino_proto::store::v1::lost_body_command::Step as LostStep;
 use postino_proto::store::v1::recipient_outcome::Outcome;
 
 use super::*;
@@ -1942,25 +1945,4 @@ fn what_this_version_does_not_know_is_an_error() {
         decode(Bytes::new()),
         Err(CommandError::Version(None))
     ));
-}
-
-/// Field numbers of the commands that the build of feature level 7 knows.
-const RELEASED: [std::ops::RangeInclusive<u32>; 5] = [1..=12, 16..=25, 32..=45, 48..=67, 72..=73];
-
-#[test]
-fn a_command_that_the_release_does_not_know_needs_a_higher_level() {
-    use prost::encoding::{WireType, encode_key};
-    let mut found = 0;
-    for field in 1..1000 {
-        let mut bytes = vec![VERSION];
-        encode_key(field, WireType::LengthDelimited, &mut bytes);
-        bytes.push(0);
-        let Ok(kind) = decode(bytes.into()) else {
-            continue;
-        };
-        let is_released = RELEASED.iter().any(|known| known.contains(&field));
-        assert_eq!(crate::levels::needed(&kind) <= 7, is_released, "{kind:?}");
-        found += usize::from(is_released);
-    }
-    assert_eq!(found, RELEASED.into_iter().flatten().count());
 }

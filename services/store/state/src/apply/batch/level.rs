@@ -10,6 +10,7 @@ use postino_store_raft::ApplyHalt;
 
 use super::commit::{Commit, Outcome, Rejection, refuse};
 use crate::apply::backup::cold_start;
+use crate::apply::commands::needed_level;
 use crate::apply::directory::records;
 use crate::apply::queue::pending_events;
 use crate::levels::{self, Levels};
@@ -23,8 +24,8 @@ pub(in crate::apply) fn check(
 ) -> Result<(), Rejection> {
     let shard = commit.space().shard();
     let needed = match kind {
-        Kind::RaiseLevel(command) => command.level.max(levels::needed(kind)),
-        kind => levels::needed(kind),
+        Kind::RaiseLevel(command) => command.level.max(needed_level(kind)),
+        kind => needed_level(kind),
     };
     if needed > known.highest {
         let reason = known.refusal(shard, needed).unwrap_or_default();

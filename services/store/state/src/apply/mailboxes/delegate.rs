@@ -11,6 +11,7 @@ use postino_types::MailboxName;
 
 use super::mailbox::parsed;
 use crate::apply::batch::commit::{Commit, Outcome, Rejection, refuse};
+use crate::apply::commands;
 use crate::command;
 use crate::model::acls::{self, OF_ACCOUNT};
 use crate::model::keywords::KeywordSet;
@@ -25,7 +26,7 @@ pub(super) const REMOVE: Rights =
 pub(in crate::apply) fn apply(commit: &mut Commit<'_>, command: DelegatedCommand) -> Outcome {
     let kind =
         command::decode(command.command).map_err(|error| Rejection::Halt(ApplyHalt::new(error)))?;
-    if command::account(&kind) != Some(command.account) {
+    if commands::account(&kind) != Some(command.account) {
         return Err(forbidden());
     }
     commit.account(command.account)?;

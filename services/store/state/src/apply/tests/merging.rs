@@ -76,7 +76,7 @@ fn a_delivery_that_the_former_primary_has_forgotten_is_known_by_its_account() {
     };
     let subject = Some(forgotten(1, 1, MergeStep::Begin));
     let command = Kind::Merge(MergeCommand { subject });
-    assert_eq!(crate::levels::needed(&command), level);
+    assert_eq!(needed_level(&command), level);
     deliver(&mut bench, 1);
     assert!(is_known(&mut bench, forgotten(1, 1, MergeStep::Begin)));
     assert!(!is_known(&mut bench, forgotten(2, 1, MergeStep::Begin)));

@@ -23,6 +23,7 @@ use postino_types::{QueueId, ShardId};
 use prost::Message;
 
 use super::Applier;
+use super::commands::needed_level;
 use crate::command;
 use crate::levels::Levels;
 use crate::model::email::{self, BodyPart};

@@ -315,7 +315,7 @@ fn an_edited_body_outlives_the_accepted_one() {
 fn edits_need_level_9_and_keep_their_encoding() {
     let command = planned(1, editing());
     for kind in [Kind::Accept(command.clone()), delivery(command.clone())] {
-        assert_eq!(crate::levels::needed(&kind), 9);
+        assert_eq!(needed_level(&kind), 9);
     }
     let mut bench = bench();
     let early = bench.apply_with_body(delivery(command.clone()), 120);

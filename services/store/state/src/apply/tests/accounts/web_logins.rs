@@ -87,7 +87,7 @@ fn a_suspension_ends_only_sessions_and_keeps_the_accounts_own_state() {
             ..SetDisabledCommand::default()
         })
     };
-    assert_eq!(crate::levels::needed(&set(true, false)), 13);
+    assert_eq!(needed_level(&set(true, false)), 13);
     let mut bench = Bench::new();
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 13 }));
     let mut command = write(1, 0, 5);
@@ -164,7 +164,7 @@ fn a_lasting_key_outlives_a_password_but_not_disabling_or_removal() {
         let mut command = write(1, 0, 5);
         command.logins.as_mut().unwrap().tokens.extend(keys);
         let command = Kind::SetWebLogins(command);
-        assert_eq!(crate::levels::needed(&command), 12);
+        assert_eq!(needed_level(&command), 12);
         bench.done(command);
         bench.done(change);
         let tokens = stored(&bench).web.unwrap().tokens;
@@ -274,7 +274,7 @@ fn rows_are_golden() {
         account: 1,
         grant: Some(limited),
     });
-    assert_eq!(crate::levels::needed(&set), 10);
+    assert_eq!(needed_level(&set), 10);
     let key = grants::key(Space::new(ShardId::CONTROL, 1), 7);
     assert_eq!(key.as_slice()[8..], [200, 0, 0, 0, 0, 0, 0, 0, 7]);
 }

@@ -79,7 +79,7 @@ fn invalid_splices_are_refused_and_take_nothing() {
 #[test]
 fn splices_need_their_level_and_keep_their_encoding() {
     let kind = derive(1, 0, 2, &[(30, 2, 3)]);
-    assert_eq!(crate::levels::needed(&kind), crate::levels::SPLICES);
+    assert_eq!(needed_level(&kind), crate::levels::SPLICES);
     let source = BodySource {
         splices: vec![Splice {
             literal: 1,

@@ -201,7 +201,7 @@ fn a_conditional_alias_change_needs_the_current_targets() {
     bench.done(alias("list"));
     bench.done(change("a@example.org"));
     assert_eq!(bench.refused(change("a@example.org")), stale);
-    assert_eq!(crate::levels::needed(&change("a@example.org")), 9);
+    assert_eq!(needed_level(&change("a@example.org")), 9);
 }
 
 #[test]

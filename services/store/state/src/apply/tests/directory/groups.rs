@@ -129,7 +129,7 @@ fn a_renamed_group_keeps_its_former_addresses_and_can_take_one_back() {
             local_part: local_part.into(),
         })
     };
-    assert_eq!(crate::levels::needed(&rename("two")), 10);
+    assert_eq!(needed_level(&rename("two")), 10);
     let mut bench = Bench::empty(ShardId::CONTROL);
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 10 }));
     bench.done(Kind::AddDomain(AddDomainCommand { domain: "a".into() }));

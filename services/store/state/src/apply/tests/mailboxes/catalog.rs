@@ -287,7 +287,7 @@ fn a_move_waits_for_the_reaper_and_for_the_level_of_its_target() {
         }],
         ..ImportRowsCommand::default()
     });
-    assert_eq!(crate::levels::needed(&import), 8);
+    assert_eq!(needed_level(&import), 8);
     bench.done(RAISE);
     bench.done(delete("Trash"));
     let close = Kind::CloseForMove(CloseForMoveCommand {

@@ -1,7 +1,7 @@
 //! What an account remembers of its imports.
 
 use super::*;
-use crate::levels::{IMPORTED_KEYS, needed};
+use crate::levels::IMPORTED_KEYS;
 use crate::model::{RowType, imported};
 
 fn change(folder: u64, remember: &[u8], forget: &[u8]) -> Kind {
@@ -51,5 +51,5 @@ fn keys_move_only_to_a_shard_that_keeps_them() {
         }],
         ..ImportRowsCommand::default()
     });
-    assert_eq!(needed(&import), IMPORTED_KEYS);
+    assert_eq!(needed_level(&import), IMPORTED_KEYS);
 }

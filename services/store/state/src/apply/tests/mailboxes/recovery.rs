@@ -301,7 +301,7 @@ fn held_mail_of_a_backup_returns_once_and_only_under_a_hold() {
         }),
         after_upload_id: String::new(),
     });
-    assert_eq!(crate::levels::needed(&append), level);
+    assert_eq!(needed_level(&append), level);
     let refusal = bench.refused(append.clone());
     assert_eq!(refusal, RefusalKind::FailedPrecondition);
 
@@ -355,7 +355,7 @@ fn kept_mail_moves_with_its_account() {
             family,
             rows,
         });
-        assert_eq!(crate::levels::needed(&import), 9);
+        assert_eq!(needed_level(&import), 9);
         to.done(import.clone());
         to.done(import);
     }

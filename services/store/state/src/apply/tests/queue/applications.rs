@@ -780,7 +780,7 @@ fn level_10_refuses_all_of_it_and_reaps_as_released() {
         row(document),
         row(applications::key_floor(bench.space, 1)),
     ] {
-        assert_eq!(crate::levels::needed(&kind), 11, "{kind:?}");
+        assert_eq!(needed_level(&kind), 11, "{kind:?}");
         assert_eq!(bench.refused(kind), FailedPrecondition);
     }
     bench.fill(3);

@@ -25,7 +25,7 @@ fn quarantined(recipients: &[u32], bounce: bool, release_ms: u64) -> Bench {
         release_ms,
         ..accept_command(1, &[], 2)
     });
-    assert_eq!(crate::levels::needed(&accept), 10);
+    assert_eq!(needed_level(&accept), 10);
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 10 }));
     lease(&mut bench, "q", 0);
     accepted(bench.apply_with_body(accept, 100));
@@ -272,7 +272,7 @@ fn merge(bench: &mut Bench, step: MergeStep, recipients: &[RecipientState]) -> M
         recipients: recipients.to_vec(),
     }));
     let command = Kind::Merge(MergeCommand { subject });
-    assert_eq!(crate::levels::needed(&command), 11);
+    assert_eq!(needed_level(&command), 11);
     match bench.apply(command) {
         Answer::Merged(answer) => answer,
         answer => panic!("{answer:?}"),
