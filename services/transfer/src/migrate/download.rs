@@ -68,10 +68,11 @@ pub(super) async fn download(
 }
 
 async fn in_parts(source: &mut Source<'_>, message: &Wanted) -> Result<Download, SourceError> {
-    let (mut content, mut longest) = (Content::new(), 0);
+    let (mut content, mut parts) = (Content::new(), Parts::new(message.size));
     loop {
+        let offset = parts.offset();
         let items = Items::Part {
-            offset: content.size,
+            offset,
             length: REQUEST_SIZE,
         };
         let mut answers = source.fetch(&[message.uid], items).await?;
@@ -80,27 +81,65 @@ async fn in_parts(source: &mut Source<'_>, message: &Wanted) -> Result<Download,
             Some(Err(why)) => return Ok(Some(Err(why))),
             None => return Ok(None),
         };
-        if let Err(why) = content.append(&part) {
+        if offset == content.size
+            && let Err(why) = content.append(&part)
+        {
             return Ok(Some(Err(why)));
         }
-        let length = part.len() as u64;
-        if is_last(length, longest, content.size >= message.size) {
-            return Ok(Some(Ok(content)));
-        }
-        longest = length.max(longest);
-        if content.size > message.size * 2 {
-            let why = "the source sent far more than the message's size";
-            return Ok(Some(Err(why.to_owned())));
+        if let Some(outcome) = parts.add(part.len() as u64) {
+            return Ok(Some(outcome.map(|()| content)));
         }
     }
 }
 
-/// Whether a part of this length ends a message. `longest` is the longest earlier part.
+/// Finds the end of a message that is read in parts.
 ///
-/// RFC822.SIZE alone does not decide, since some servers estimate it. Neither does the length alone: some send
-/// less than was asked for, and some send the whole message.
-fn is_last(length: u64, longest: u64, has_stated_size: bool) -> bool {
-    length == 0 || length > REQUEST_SIZE || (length < longest && has_stated_size)
+/// RFC822.SIZE alone does not decide, since some servers estimate it. Neither does a part's length: some send
+/// less than was asked for, some send the whole message, and some send nothing when they cannot read it.
+#[derive(Default)]
+struct Parts {
+    /// RFC822.SIZE
+    stated: u64,
+    read: u64,
+    longest: u64,
+    /// The next part starts at the last octet read. If the message ends there, it has only that octet.
+    is_confirming: bool,
+}
+
+impl Parts {
+    fn new(stated: u64) -> Self {
+        Self {
+            stated,
+            ..Self::default()
+        }
+    }
+
+    /// Where the next part starts.
+    fn offset(&self) -> u64 {
+        self.read.saturating_sub(u64::from(self.is_confirming))
+    }
+
+    /// Takes the length of the next part. Returns the outcome, or `None` if another part is needed.
+    fn add(&mut self, length: u64) -> Option<Result<(), String>> {
+        if self.is_confirming {
+            return Some(match length {
+                1 => Ok(()),
+                _ => Err(format!(
+                    "the source sent only {} of {} bytes",
+                    self.read, self.stated
+                )),
+            });
+        }
+        self.read += length;
+        let has_stated_size = self.read >= self.stated;
+        if length > REQUEST_SIZE || (length < self.longest && has_stated_size) {
+            return Some(Ok(()));
+        }
+        self.is_confirming = length == 0;
+        self.longest = length.max(self.longest);
+        let why = "the source sent far more than the message's size";
+        (self.read > self.stated * 2).then(|| Err(why.to_owned()))
+    }
 }
 
 impl Content {
@@ -126,29 +165,43 @@ impl Content {
 mod tests {
     use super::*;
 
+    const MIB: u64 = 1 << 20;
+
+    /// The size that is read from a source. `sends` gives the length of the part at an offset.
+    fn read(stated: u64, sends: impl Fn(u64) -> u64) -> Result<u64, String> {
+        let mut parts = Parts::new(stated);
+        loop {
+            if let Some(outcome) = parts.add(sends(parts.offset())) {
+                return outcome.map(|()| parts.read);
+            }
+        }
+    }
+
     #[test]
     fn a_message_is_read_to_its_end_whatever_size_the_source_states() {
-        const MIB: u64 = 1 << 20;
         for size in [800_000, 2 * MIB, 3_000_000, 4 * MIB, 5 * MIB + 1] {
             for stated in [size, size * 21 / 20, size * 3, 3 * MIB, 4 * MIB] {
                 for cap in [REQUEST_SIZE, MIB, 100_000] {
-                    let (mut read, mut longest) = (0, 0);
-                    loop {
-                        let length = cap.min(size - read);
-                        read += length;
-                        if is_last(length, longest, read >= stated) {
-                            break;
-                        }
-                        longest = length.max(longest);
-                    }
-                    assert_eq!(read, size, "stated as {stated}, in parts of {cap}");
+                    let found = read(stated, |offset| cap.min(size - offset));
+                    assert_eq!(found, Ok(size), "stated as {stated}, in parts of {cap}");
                 }
             }
         }
     }
 
     #[test]
+    fn an_empty_part_within_a_message_is_a_failure() {
+        for cap in [REQUEST_SIZE, MIB, 100_000] {
+            let failed = Err(format!("the source sent only {cap} of 5000000 bytes"));
+            let only_the_first = |offset| if offset == 0 { cap } else { 0 };
+            assert_eq!(read(5_000_000, only_the_first), failed);
+            let all_but_the_second = |offset| if offset == cap { 0 } else { cap };
+            assert_eq!(read(5_000_000, all_but_the_second), failed);
+        }
+    }
+
+    #[test]
     fn a_whole_message_instead_of_a_part_is_not_asked_for_again() {
-        assert!(is_last(REQUEST_SIZE + 1, 0, false));
+        assert_eq!(read(5 * MIB, |_| 3 * MIB), Ok(3 * MIB));
     }
 }
