@@ -13,7 +13,7 @@ use super::report::{AccountReport, FolderReport};
 use super::server::SourceError;
 use super::source::{Selected, Source};
 use super::state::StateFiles;
-use super::{Migration, Mode, Vanished, acls, scripts, views};
+use super::{Migration, Mode, Vanished, acls, owner, scripts, views};
 use crate::AdminError;
 use crate::archive::sink::Sink;
 
@@ -31,6 +31,11 @@ pub(super) enum Failure {
     Store(#[from] AdminError),
     #[error("state directory: {0}")]
     State(#[from] io::Error),
+    #[error(
+        "the master user does not act as the account's owner ({0}); with Dovecot's ACL plugin, \
+         set `acl_user = %u` in its `plugin` block"
+    )]
+    NotOwner(String),
 }
 
 impl Failure {
@@ -74,6 +79,7 @@ async fn copy_folders(
     let sink = Sink::connect(&migration.target, &login.address).await?;
     let mut spaces = source.namespaces().await?;
     let listed = source.list("LIST").await?;
+    owner::check(source, login, &listed).await?;
     if spaces.resemble_postino() && source.is_postino().await? {
         spaces.narrow_to_addresses(listed.iter().map(|line| line.name.as_str()));
     }

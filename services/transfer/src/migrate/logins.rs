@@ -57,6 +57,8 @@ pub(super) struct Login {
     /// Its user name on the source.
     pub(super) user: String,
     pub(super) credentials: Credentials,
+    /// The master user, if the credentials are that user's.
+    pub(super) master: Option<String>,
 }
 
 impl Login {
@@ -78,10 +80,15 @@ impl Login {
             Some(Fallback::Master(master)) => Credentials::Password(master.log_in_as(user)),
             Some(Fallback::OAuth(tokens)) => Credentials::Token(tokens.of(user)?),
         };
+        let master = match fallback {
+            Some(Fallback::Master(master)) if password.is_empty() => Some(master.user.clone()),
+            _ => None,
+        };
         Ok(Self {
             address,
             user: user.to_owned(),
             credentials,
+            master,
         })
     }
 

@@ -19,6 +19,7 @@ mod logins;
 mod meter;
 mod namespace;
 mod oauth;
+mod owner;
 mod plan;
 mod report;
 mod scripts;

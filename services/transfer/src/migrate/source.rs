@@ -151,6 +151,22 @@ impl<'a> Source<'a> {
         Ok(lines.await?.concat())
     }
 
+    /// The letters of the session's rights on a folder; `None` if the source does not say.
+    pub(super) async fn rights(&mut self, name: &str) -> Result<Option<String>, SourceError> {
+        let command = about("MYRIGHTS", name)?;
+        let lines = self.run(&command, TRIES, |response| {
+            let Response::MyRights(mine) = response else {
+                return None;
+            };
+            let letters = mine.rights.iter().map(|right| char::from(*right));
+            Some(String::from_iter(letters))
+        });
+        match lines.await {
+            Err(SourceError::Refused(_)) => Ok(None),
+            lines => Ok(lines?.pop()),
+        }
+    }
+
     /// Selects a folder and lists its messages. Tries again if some are missing, as after an expunge.
     pub(super) async fn select(&mut self, name: &str) -> Result<(Selected, Listing), SourceError> {
         let mut tries = TRIES;

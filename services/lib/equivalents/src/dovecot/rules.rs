@@ -169,6 +169,17 @@ pub(super) fn acl(given: &Given<'_>) -> Option<Advice> {
     )
 }
 
+pub(super) fn acl_user(given: &Given<'_>) -> Option<Advice> {
+    Some(match given.value.as_str() {
+        "%u" | "%{user}" => Advice::settled(
+            "It lets the master user of `migrate imap` see all folders. Keep it until the mail is copied.",
+        ),
+        _ => Advice::by_hand(
+            "The master user of `migrate imap` may not see all folders. Set it to `%u` (in 2.4, `%{user}`). See migrate.md.",
+        ),
+    })
+}
+
 pub(super) const GLOBAL_ACLS: &str = "Global ACLs are not copied. Add each share, and remove those that they overrule. See sharing.md.";
 
 pub(super) fn plaintext(given: &Given<'_>) -> Option<Advice> {

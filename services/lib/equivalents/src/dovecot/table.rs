@@ -50,6 +50,7 @@ pub(crate) static TABLE: Table = Table::new(&[
     lacking(Mailboxes, "mail_crypt_* crypt_*", "Copy encrypted mail over IMAP. Postino encrypts with one master key: see encryption.md.", &[]),
     lacking(Mailboxes, "imap_urlauth_host", "Postino has no URLAUTH or BURL. Clients then send the whole message.", &[]),
     with(Mailboxes, "acl", rules::acl),
+    with(Mailboxes, "acl_user", rules::acl_user),
     by_hand(Mailboxes, "acl_global_path acl_globals_only", rules::GLOBAL_ACLS, &["share add ADDRESS ADDRESS"]),
     by_hand(Mailboxes, "quota_max_mail_size quota_mail_size", "Set `ingress.max_size` and `access.imap.max_append`.", &[]),
     by_hand(Mailboxes, "mail_attachment_dir mail_ext_attachment_path", "The mail files lack their attachments. Copy the mail over IMAP.", &[]),

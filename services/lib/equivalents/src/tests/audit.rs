@@ -82,6 +82,7 @@ fn dovecot_values_that_matter_need_a_decision() {
         ("listen", "*, ::", "127.0.0.1"),
         ("submission_host", "localhost:25", "relay.example:587"),
         ("acl", "vfile", "vfile:/etc/dovecot/acls"),
+        ("acl_user", "%u", "%{master_user}"),
         ("acl_globals_only", "no", "yes"),
         ("userdb_args", "uid=vmail home=/a", "allow_all_users=yes"),
         ("passdb_skip", "", "unauthenticated"),
