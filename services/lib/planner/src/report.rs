@@ -1,5 +1,6 @@
 //! What became of the entries of a file, or would in a dry run.
 
+use std::collections::HashSet;
 use std::path::PathBuf;
 
 use postino_roster::Notes;
@@ -181,6 +182,18 @@ impl Report {
         }
     }
 
+    /// The number of lines that were left out, and of those that were left out in part.
+    fn left_out(&self) -> (usize, usize) {
+        let lines = self.skipped.iter().map(|it| it.line);
+        let mut whole: HashSet<u64> = lines.clone().filter(|it| *it != 0).collect();
+        let partial = self
+            .items
+            .iter()
+            .filter(|it| whole.remove(&it.line))
+            .count();
+        (whole.len() + lines.filter(|it| *it == 0).count(), partial)
+    }
+
     /// The numbers, on one line.
     pub fn summary(&self) -> String {
         let (verb, added) = (self.verb(Outcome::Added), self.count(Outcome::Added));
@@ -190,18 +203,23 @@ impl Report {
             (_, plural) => plural,
         };
         let mut summary = format!("{verb} {added} {noun}");
+        let (skipped, partial) = self.left_out();
         for (word, count) in [
             (self.verb(Outcome::Changed), self.count(Outcome::Changed)),
             (self.verb(Outcome::Removed), self.count(Outcome::Removed)),
             ("unchanged", self.count(Outcome::Unchanged)),
-            ("skipped", self.skipped.len()),
+            ("skipped", skipped),
             ("unfinished", self.unfinished),
         ] {
             if count > 0 {
                 summary += &format!(", {word} {count}");
             }
         }
-        summary
+        match partial {
+            0 => summary,
+            1 => format!("{summary}; 1 line is incomplete"),
+            _ => format!("{summary}; {partial} lines are incomplete"),
+        }
     }
 
     /// Whether anything was left behind.
@@ -296,6 +314,19 @@ mod tests {
             report.record(1, Outcome::Added, String::new());
             assert_eq!(report.summary(), summary);
         }
+    }
+
+    #[test]
+    fn a_line_is_counted_once() {
+        let mut report = Report::new("accounts", false);
+        for line in 1..=3 {
+            report.record(line, Outcome::Added, String::new());
+        }
+        for line in [1, 1, 2, 4, 4] {
+            report.skip(line, "");
+        }
+        let summary = "added 3 accounts, skipped 1; 2 lines are incomplete";
+        assert_eq!(report.summary(), summary);
     }
 
     #[test]

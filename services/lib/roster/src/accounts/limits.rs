@@ -105,10 +105,11 @@ pub(super) fn is_never(date: &str) -> bool {
     is_far || is_marker || date.starts_with("0000-00-00")
 }
 
-/// The problem of a user whom `cause` limits. `remedy` says how to lift the limit.
+/// The problem of a user whom `cause` limits. `remedy` says how to lift the limit. The row may still be refused,
+/// so the text does not say that the account exists.
 pub(super) fn problem(line: u64, cause: &str, remedy: &str) -> Problem {
     let why = format!(
-        "the login is left out, and the account is disabled: {cause}; to allow every login, {remedy}"
+        "the login is left out, so the account can only be imported disabled: {cause}; to allow every login, {remedy}"
     );
     Problem::new(line, why)
 }

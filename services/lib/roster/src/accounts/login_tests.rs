@@ -55,6 +55,15 @@ fn an_unknown_extra_field_makes_the_import_incomplete() {
     assert_eq!(read[0], ENABLED);
     assert!(read[1].starts_with("skipped 1: the extra field userdb_acl is left out"));
     assert!(read[2].starts_with("skipped 1: extra field 2 is left out"));
+    assert!(read[2].ends_with("delete it in a copy of the file"));
+}
+
+#[test]
+fn acl_groups_are_named_in_a_warning() {
+    assert_eq!(read("a:HASH::::::userdb_acl_groups="), [ENABLED]);
+    let read = read("a:HASH::::::userdb_acl_groups=staff,sales");
+    assert_eq!((read.len(), &read[0][..]), (2, ENABLED));
+    assert!(read[1].starts_with("warning") && read[1].ends_with(": staff,sales"));
 }
 
 #[test]

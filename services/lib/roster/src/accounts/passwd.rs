@@ -123,6 +123,15 @@ fn extra_field(number: usize, field: &str, row: &mut Row, notes: &mut Notes) -> 
             let cause = format!("Postino has nothing like {key}");
             row.limit = Some(limits::problem(row.line, &cause, &format!("delete {key}")));
         }
+        "acl_groups" if value.is_empty() => {}
+        // The account alone has no share. Copying an ACL applies a group's denials only to its members here.
+        "acl_groups" => {
+            let why = format!(
+                "acl_groups is left out; before you copy any mail, add the user to these groups, or the \
+                 user may get rights that an ACL denies to them: {value}"
+            );
+            notes.warn(row.line, why);
+        }
         "user" if value.eq_ignore_ascii_case(row.name.trim()) => {}
         key if is_among(LOCAL_FIELDS, key) || field.bytes().all(|it| it == b':') => {}
         _ => {
@@ -131,7 +140,9 @@ fn extra_field(number: usize, field: &str, row: &mut Row, notes: &mut Notes) -> 
                 true => format!("the extra field {key}"),
                 false => format!("extra field {number}"),
             };
-            let why = format!("{name} is left out, and may limit the user; if not, delete it");
+            let why = format!(
+                "{name} is left out, and may limit the user; if not, delete it in a copy of the file"
+            );
             notes.skip(row.line, why);
         }
     }
