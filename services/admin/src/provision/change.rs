@@ -65,19 +65,6 @@ impl<'a> Writer<'a> {
 
     /// Carries out the steps, unless it is a dry run, and records their results.
     pub(super) async fn carry_out(&self, mut steps: Vec<Step>, report: &mut Report) {
-        let usual = postino_routing::RoutingConfig::default().alias_targets;
-        for step in &steps {
-            if let Change::Alias(targets) = &step.change
-                && targets.len() > usual
-            {
-                let (name, count) = (&step.name, targets.len());
-                let why = format!(
-                    "{name} has {count} targets; its mail is refused unless routing.alias_targets \
-                     (default {usual}) is at least that"
-                );
-                report.warn(step.line, why);
-            }
-        }
         let dry_run = report.dry_run;
         for step in steps.extract_if(.., |step| dry_run || step.outcome == Outcome::Unchanged) {
             report.record(step.line, step.outcome, step.subject);

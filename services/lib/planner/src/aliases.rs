@@ -1,13 +1,14 @@
 //! Turns alias entries into aliases, forwarding and domain aliases.
 
 mod chains;
+mod duplicates;
 mod leftovers;
 mod names;
 mod recipients;
 mod table;
 mod targets;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 
 use postino_roster::{AliasEntry as Entry, alias_address};
 use postino_types::{Domain, EmailAddress};
@@ -16,6 +17,7 @@ use crate::guards::Claimant;
 use crate::inventory::{key, same_targets};
 use crate::{Change, Outcome, Planner, Refusal, Report, Source, Step};
 pub use chains::ALIAS_DEPTH;
+use duplicates::Origins;
 pub use leftovers::Named;
 pub use table::AliasTable;
 use targets::{Mapping, Reach, is_localhost};
@@ -27,11 +29,11 @@ impl Planner {
         let mut entries = recipients::checked(table.entries, default, &self.inventory, report);
         let mut steps = if self.source == Source::Mirror {
             let removals = named.removals(&mut entries, self, report);
-            let steps = self.entries(&entries, default, report);
+            let steps = self.entries(&entries, &table.origins, default, report);
             named.join(removals, steps, &self.inventory, report)
         } else {
             named.warn(&self.inventory, report);
-            self.entries(&entries, default, report)
+            self.entries(&entries, &table.origins, default, report)
         };
         self.keep_gone_targets(&mut steps, report);
         steps
@@ -93,13 +95,16 @@ impl Planner {
         })
     }
 
-    /// For declared aliases, after all entries. Only a warning: the account may be created later, by other means.
+    /// For declared aliases, after all entries. Only warnings: an account may be created later, and a limit raised.
     pub fn warn_of_unknown_targets(&self, steps: &[Step], report: &mut Report) {
         let exists = |key: &String| self.declared.contains(key) || self.inventory.has(key);
         for step in steps {
             let Change::Alias(targets) = &step.change else {
                 continue;
             };
+            if targets.len() > chains::ALIAS_TARGETS {
+                report.warn(step.line, format!("{}: {}", step.name, chains::too_wide()));
+            }
             for target in targets.iter().flat_map(|it| it.parse::<EmailAddress>()) {
                 let domain = target.domain();
                 if (self.hosts(domain.as_str()) || is_localhost(domain))
@@ -115,10 +120,14 @@ impl Planner {
     fn entries(
         &mut self,
         all: &[Entry],
+        origins: &Origins,
         default: Option<&Domain>,
         report: &mut Report,
     ) -> Vec<Step> {
-        let (mut steps, mut rest) = (Vec::new(), first_of_each_name(all, default, report));
+        let (mut steps, mut rest) = (
+            Vec::new(),
+            duplicates::resolve(all, origins, default, report),
+        );
         // `DOMAIN anything` declares a domain. Only its use tells such a domain from a name with a dot.
         let used = used_domains(all);
         rest.retain(|entry| {
@@ -144,7 +153,7 @@ impl Planner {
         });
         let mut mappings = Vec::new();
         for entry in rest {
-            match Mapping::read(entry, default, self, report) {
+            match Mapping::read(&entry, default, self, report) {
                 Ok(mapping) => mappings.push(mapping),
                 Err(why) => report.skip(entry.line, format!("{}: {why}", entry.name)),
             }
@@ -225,25 +234,6 @@ impl Planner {
             subject,
         }
     }
-}
-
-/// Postfix uses the first of several entries for a name.
-fn first_of_each_name<'a>(
-    entries: &'a [Entry],
-    domain: Option<&Domain>,
-    report: &mut Report,
-) -> Vec<&'a Entry> {
-    let mut first_lines = HashMap::new();
-    let is_first = |entry: &&Entry| {
-        let name = qualified(&entry.name, domain).unwrap_or_else(|| entry.name.clone());
-        let first = *first_lines.entry(key(&name)).or_insert(entry.line);
-        if first != entry.line {
-            let why = format!("{} is already in {}", entry.name, report.place(first));
-            report.skip(entry.line, why);
-        }
-        first == entry.line
-    };
-    entries.iter().filter(is_first).collect()
 }
 
 /// The domains of the names that are addresses or catch-alls.

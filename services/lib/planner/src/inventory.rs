@@ -10,7 +10,8 @@ use postino_types::{Domain, EmailAddress};
 pub const HOPS: usize = 8;
 
 pub(crate) const SWITCHED: &str = "the account is switched";
-pub(crate) const NOT_IMPORTED: &str = "no import has made it";
+pub(crate) const NOT_IMPORTED: &str =
+    "it is not marked as imported (0.6.0 set no marks); postino alias remove removes it";
 
 /// The names that the inventory needs for a list.
 #[derive(Debug, Default)]

@@ -52,6 +52,8 @@ pub struct AliasFile {
 pub struct AliasContext {
     /// In CSV, a domain's name stands for its catch-all.
     pub is_csv: bool,
+    /// The lines of the entries in the format of aliases(5).
+    pub local_lines: Vec<u64>,
     /// The number of lines.
     pub lines: u64,
     /// The names of the rows that are turned off.
@@ -81,7 +83,7 @@ pub fn read_aliases(bytes: &[u8], columns: &[Mapping]) -> Result<AliasFile, Prob
         }
         (None, _) => {
             context.doubt = postfix::open_end(&text);
-            postfix::entries(&text, &mut notes)
+            postfix::entries(&text, &mut notes, &mut context.local_lines)
         }
     };
     if entries.is_empty() && notes.skipped.is_empty() {

@@ -8,6 +8,8 @@ use crate::{Change, Inventory, Report, Step, key};
 
 /// The default of `routing.alias_depth`. The planner does not know routing's settings.
 pub const ALIAS_DEPTH: usize = 10;
+/// The default of `routing.alias_targets`.
+pub(super) const ALIAS_TARGETS: usize = 1000;
 /// The most links that are followed from one entry, so that the cost stays linear.
 const FOLLOWED: usize = 3000;
 
@@ -15,6 +17,8 @@ const FOLLOWED: usize = 3000;
 struct Node {
     /// The nodes among its targets.
     next: Vec<usize>,
+    /// The other targets, each as the number of its recipient.
+    recipients: Vec<usize>,
     /// Whether it can deliver without them.
     has_exit: bool,
     /// The last search that has met it.
@@ -24,26 +28,37 @@ struct Node {
 enum Fault {
     Loop,
     TooDeep,
+    TooWide,
+}
+
+pub(super) fn too_wide() -> String {
+    format!(
+        "it leads to more than {ALIAS_TARGETS} targets, so its mail is refused; \
+         remove some, or raise routing.alias_targets"
+    )
 }
 
 /// Reports the entries whose mail routing would refuse, and drops those that would close a loop with stored aliases.
-/// A deep chain is still written: the setting may be higher, and a catch-all must not take its mail.
+/// A deep or wide alias is still written: the setting may be higher, and a catch-all must not take its mail.
 pub(super) fn check(steps: &mut Vec<Step>, inventory: &Inventory, report: &mut Report) {
     let (places, mut nodes) = graph(steps, inventory);
+    let last = nodes.iter().flat_map(|it| &it.recipients).max();
+    let mut counted_by = vec![None; last.map_or(0, |it| it + 1)];
     steps.retain(|step| {
         let start = targets_of(step).and_then(|_| places.get(&key(&step.name)));
-        let Some(fault) = start.and_then(|it| search(&mut nodes, *it)) else {
+        let Some(fault) = start.and_then(|it| search(&mut nodes, &mut counted_by, *it)) else {
             return true;
         };
         let why = match fault {
             Fault::Loop => "its targets lead only into a loop of aliases".to_owned(),
+            Fault::TooWide => too_wide(),
             Fault::TooDeep => format!(
                 "it starts a chain of more than {ALIAS_DEPTH} aliases, so its mail is refused; \
                  shorten the chain, or raise routing.alias_depth"
             ),
         };
         report.skip(step.line, format!("{}: {why}", step.name));
-        matches!(fault, Fault::TooDeep)
+        !matches!(fault, Fault::Loop)
     });
 }
 
@@ -65,20 +80,29 @@ fn graph(steps: &[Step], inventory: &Inventory) -> (HashMap<String, usize>, Vec<
     let all = Vec::from_iter(all.into_iter().filter(|(_, it)| !it.is_empty()));
     let places = all.iter().enumerate();
     let places: HashMap<String, usize> = places.map(|(at, it)| (it.0.clone(), at)).collect();
-    let place_of = |target: &String| -> Option<usize> {
+    let holder_of = |target: &String| -> Option<String> {
         let address = target.parse::<EmailAddress>().ok()?;
-        let mut holders = inventory.holders(&address).into_iter();
-        let holder = holders.find(|it| places.contains_key(it) || inventory.has(it))?;
         let is_sent_on = inventory.send_only.contains(address.domain().as_str());
-        places.get(&holder).copied().filter(|_| !is_sent_on)
+        let mut holders = inventory.holders(&address).into_iter();
+        holders.find(|it| !is_sent_on && (places.contains_key(it) || inventory.has(it)))
     };
-    let mut nodes = Vec::new();
+    let (mut nodes, mut numbers) = (Vec::new(), HashMap::<String, usize>::new());
     for (name, targets) in &all {
-        let next: Vec<usize> = targets.iter().filter_map(place_of).collect();
+        let (mut next, mut recipients) = (Vec::new(), Vec::new());
+        for target in *targets {
+            let holder = holder_of(target);
+            if let Some(place) = holder.as_ref().and_then(|it| places.get(it)) {
+                next.push(*place);
+            } else {
+                let (recipient, new) = (holder.unwrap_or_else(|| key(target)), numbers.len());
+                recipients.push(*numbers.entry(recipient).or_insert(new));
+            }
+        }
         // An account keeps the mail that its forwarding takes nowhere.
-        let has_exit = next.len() < targets.len() || inventory.accounts.contains(name);
+        let has_exit = !recipients.is_empty() || inventory.accounts.contains(name);
         nodes.push(Node {
             next,
+            recipients,
             has_exit,
             met_by: None,
         });
@@ -86,14 +110,24 @@ fn graph(steps: &[Step], inventory: &Inventory) -> (HashMap<String, usize>, Vec<
     (places, nodes)
 }
 
-/// Goes breadth first, and meets each node once.
-fn search(nodes: &mut [Node], start: usize) -> Option<Fault> {
-    let (mut level, mut has_exit, mut followed) = (vec![start], false, 0);
+/// Goes breadth first, and meets each node once. `counted_by` has the last search that has met each recipient.
+fn search(nodes: &mut [Node], counted_by: &mut [Option<usize>], start: usize) -> Option<Fault> {
+    let (mut level, mut has_exit, mut followed, mut reached) = (vec![start], false, 0, 0);
     nodes[start].met_by = Some(start);
     for _ in 0..ALIAS_DEPTH {
         let mut next = Vec::<usize>::new();
         for place in level {
-            followed += nodes[place].next.len();
+            let width = nodes[place].next.len() + nodes[place].recipients.len();
+            if width > ALIAS_TARGETS {
+                return Some(Fault::TooWide);
+            }
+            for recipient in &nodes[place].recipients {
+                reached += usize::from(counted_by[*recipient].replace(start) != Some(start));
+            }
+            if reached > ALIAS_TARGETS {
+                return Some(Fault::TooWide);
+            }
+            followed += width;
             if followed > FOLLOWED {
                 return None;
             }

@@ -37,6 +37,7 @@ impl Named {
             let domain = name.parse::<Domain>().ok();
             domain.filter(|it| inventory.hosts(it) || used.contains(it))
         };
+        let mut first_lines = HashMap::new();
         for entry in &files.entries {
             if let Some(domain) = declared(&entry.name) {
                 named.domains.insert(domain.to_string());
@@ -48,7 +49,10 @@ impl Named {
                 let is_plain = entry.kind == AliasKind::Any
                     && !entry.targets.is_empty()
                     && entry.targets.iter().all(is_own);
-                *named.keys.entry(key(&name)).or_insert(true) &= is_plain;
+                let slot = (key(&name), files.origins.is_local(entry));
+                let first = *first_lines.entry(slot).or_insert(entry.line);
+                let is_hidden = files.origins.is_hidden(entry, first);
+                *named.keys.entry(key(&name)).or_insert(true) &= is_plain || is_hidden;
                 if !entry.targets.is_empty() {
                     named.domains.insert(domain.to_string());
                 }

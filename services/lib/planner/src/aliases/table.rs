@@ -1,10 +1,11 @@
-//! Joins the alias files of one command into one table. As in Postfix, the first entry for a name applies.
+//! Joins the alias files of one command into one table.
 
 use std::collections::{BTreeSet, HashSet};
 
 use postino_roster::{AliasEntry, AliasFile, alias_address};
 use postino_types::Domain;
 
+use super::duplicates::Origins;
 use super::used_domains;
 use crate::{Inventory, Report};
 
@@ -18,6 +19,7 @@ pub struct AliasTable {
     pub(super) inactive: Vec<String>,
     /// The words of the lines that could not be read.
     pub(super) skipped_names: HashSet<String>,
+    pub(super) origins: Origins,
     /// The lines of the entries that come from CSV.
     csv_lines: HashSet<u64>,
     lines: u64,
@@ -57,7 +59,10 @@ impl AliasTable {
         }
         self.inactive.extend(file.context.inactive);
         self.skipped_names.extend(file.context.skipped_names);
+        let local_lines = file.context.local_lines.iter().map(|it| it + self.lines);
+        self.origins.local_lines.extend(local_lines);
         self.lines += file.context.lines;
+        self.origins.file_ends.push(self.lines);
     }
 
     /// The domains that the names are, or are in, whether hosted or not.

@@ -17,10 +17,21 @@ fn read_into(
     source: Source,
     inventory: Inventory,
 ) -> Vec<String> {
+    read_files(&[text], domain, source, inventory)
+}
+
+fn read_files(
+    files: &[&str],
+    domain: Option<&str>,
+    source: Source,
+    inventory: Inventory,
+) -> Vec<String> {
     let mut report = Report::new("entries", true);
     let mut table = AliasTable::new(domain.map(|domain| domain.parse().unwrap()));
-    let file = postino_roster::read_aliases(text.as_bytes(), &[]).unwrap();
-    table.add(file, &mut report);
+    for text in files {
+        let file = postino_roster::read_aliases(text.as_bytes(), &[]).unwrap();
+        table.add(file, &mut report);
+    }
     let named = Named::of(&table, &inventory);
     let steps = Planner::new(source, inventory).aliases(table, &named, &mut report);
     let steps = steps.into_iter().map(|step| step.subject);
@@ -139,6 +150,104 @@ fn guesses_and_duplicates_are_named() {
         "warning 1: a@: target nan@: only the catch-all takes this address",
     ];
     assert_eq!(read(text, None), expected);
+}
+
+/// In the files, `@.` stands for `@example.org`.
+fn read_several(files: &[&str]) -> Vec<String> {
+    let files = Vec::from_iter(files.iter().map(|it| it.replace("@.", "@example.org")));
+    let files = Vec::from_iter(files.iter().map(String::as_str));
+    let inventory = Inventory::with_accounts(&["ann", "ben"]);
+    read_files(&files, Some("example.org"), Source::Import, inventory)
+}
+
+#[test]
+fn a_duplicate_with_the_same_targets_is_ignored() {
+    for files in [
+        &["a@. ann", "a: ann@."][..],
+        &["a@. ann@.", "A@. ANN@localhost"],
+        &["a@. ann\na@. ann"],
+    ] {
+        assert_eq!(read_several(files), ["alias a@ -> ann@"], "{files:?}");
+    }
+    assert!(read_several(&["ann@. ann", "ann: ann@."]).is_empty());
+}
+
+#[test]
+fn an_entry_that_leads_to_its_own_user_continues_in_the_aliases_file() {
+    let aliases = "postmaster: root\nroot: ann\nmailer-daemon: postmaster";
+    let expected = [
+        "alias postmaster@ -> root@",
+        "alias root@ -> ann@",
+        "alias mailer-daemon@ -> postmaster@",
+    ];
+    for first in [
+        "postmaster@. postmaster",
+        "postmaster@. postmaster@localhost",
+    ] {
+        assert_eq!(read_several(&[first, aliases]), expected);
+    }
+    let expected = [
+        "alias a@ -> ann@, ben@",
+        "warning 3: a is already in line 2, which applies",
+    ];
+    assert_eq!(
+        read_several(&["a@. a, ben", "a: ann", "a: x@far.test"]),
+        expected
+    );
+}
+
+#[test]
+fn an_entry_that_postfix_never_applies_is_a_warning() {
+    for files in [
+        ["a@. ann", "a@. ben"],
+        ["a@. ann", "a: ben"],
+        ["a: ann", "a: ben"],
+    ] {
+        let read = read_several(&files);
+        assert_eq!((read.len(), &read[0][..]), (2, "alias a@ -> ann@"));
+        assert!(read[1].starts_with("warning 2: a"), "{read:?}");
+    }
+}
+
+#[test]
+fn an_entry_that_postfix_may_apply_is_skipped() {
+    for files in [
+        ["a@. ann", "a: ben\nb: a"],
+        ["a@. ann", "a: ben\nb: a@."],
+        ["a@. ann\nb@. a+tag", "a: ben"],
+        ["a@. a, ann", "a: ben\nb: a"],
+        ["ann@. ann@.", "ann: ben"],
+        ["a: ann", "a@. ben"],
+    ] {
+        let read = read_several(&files);
+        let last = read.last().unwrap();
+        assert!(
+            last.starts_with("skipped") && last.contains("but Postfix"),
+            "{read:?}"
+        );
+    }
+}
+
+#[test]
+fn an_alias_with_too_many_targets_is_written_and_reported() {
+    let list = |name: &str, from: usize, to: usize| {
+        let targets = Vec::from_iter((from..to).map(|n| format!("u{n}@far.test")));
+        format!("{name}@. {}\n", targets.join(" "))
+    };
+    let lists = [
+        list("a", 0, 1000),
+        list("b", 0, 1001),
+        list("c", 0, 2),
+        list("d", 999, 1001),
+    ];
+    let text = lists.concat() + "same@. a c\nmore@. a d";
+    let read = read_several(&[text.as_str()]);
+    let why = chains::too_wide();
+    let expected = [
+        format!("skipped 2: b@: {why}"),
+        format!("skipped 6: more@: {why}"),
+    ];
+    assert_eq!(read[6..], expected);
 }
 
 #[test]

@@ -4,8 +4,13 @@ use super::AliasEntry;
 use crate::text::significant_lines;
 use crate::{Notes, Problem};
 
-/// The entries of either format; a colon after the name marks that of aliases(5).
-pub(super) fn entries(text: &str, notes: &mut Notes) -> Vec<AliasEntry> {
+/// The entries of either format; a colon after the name marks that of aliases(5), and adds the line to
+/// `local_lines`.
+pub(super) fn entries(
+    text: &str,
+    notes: &mut Notes,
+    local_lines: &mut Vec<u64>,
+) -> Vec<AliasEntry> {
     let mut logical: Vec<(u64, String)> = Vec::new();
     for (line, text) in significant_lines(text) {
         let text = without_comment(text);
@@ -19,7 +24,7 @@ pub(super) fn entries(text: &str, notes: &mut Notes) -> Vec<AliasEntry> {
     }
     logical
         .iter()
-        .map(|(line, text)| entry(*line, text))
+        .map(|(line, text)| entry(*line, text, local_lines))
         .collect()
 }
 
@@ -38,13 +43,14 @@ fn without_comment(text: &str) -> &str {
     &text[..start.unwrap_or(text.len())]
 }
 
-fn entry(line: u64, text: &str) -> AliasEntry {
+fn entry(line: u64, text: &str, local_lines: &mut Vec<u64>) -> AliasEntry {
     let end = unquoted(text, |one| one == ':' || one.is_whitespace()).next();
     let (name, rest) = text.split_at(end.unwrap_or(text.len()));
     let rest = rest.trim_start();
     let colon = rest
         .strip_prefix(':')
         .filter(|_| !rest.starts_with(":include:"));
+    local_lines.extend((colon.is_some() && !name.contains('@')).then_some(line));
     AliasEntry {
         line,
         name: unquote(name).to_owned(),

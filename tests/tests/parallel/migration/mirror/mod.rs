@@ -187,6 +187,7 @@ async fn doubtful_files_remove_nothing(postino: &Postino) -> Result<()> {
     write(postino, "doubt", &format!("{first}{lists}"))?;
     expect(postino, "alias import ~/doubt", 0, &[]).await?;
     let few = write(postino, "few", "list0@doubt.test kept@target.test\n")?;
+    write(postino, "other", "list0@doubt.test y@far.test\n")?;
     write(postino, "empty", "# no entry\n")?;
     write(postino, "error", "ERROR 1045 (28000): Access denied\n")?;
     write(postino, "cut", "list1@doubt.test x@far.te")?;
@@ -207,7 +208,8 @@ async fn doubtful_files_remove_nothing(postino: &Postino) -> Result<()> {
             0,
             "would remove alias list1@doubt.test",
         ),
-        ("~/few ~/few --dry-run", 1, "is already in line 1 of /"),
+        ("~/few ~/few --dry-run", 0, "would change 1"),
+        ("~/few ~/other --dry-run", 0, "is already in line 1 of /"),
     ] {
         expect(postino, &format!("alias import {files}"), code, &[part]).await?;
     }

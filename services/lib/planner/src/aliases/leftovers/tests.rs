@@ -80,7 +80,7 @@ fn entries_that_the_file_lacks_are_removed() {
 }
 
 #[test]
-fn an_alias_that_no_import_has_made_is_named_and_stays() {
+fn an_alias_without_the_mark_of_an_import_is_named_and_stays() {
     let changes = mirror("@ ann@\nann@ ann@", |inventory| {
         inventory
             .mappings
@@ -88,7 +88,8 @@ fn an_alias_that_no_import_has_made_is_named_and_stays() {
             .unwrap()
             .imported = false;
     });
-    let spared = "team@ has no entry, and stays: no import has made it";
+    let spared = "team@ has no entry, and stays: it is not marked as imported (0.6.0 set no marks); \
+                  postino alias remove removes it";
     assert_eq!(
         changes,
         ["Removed ann@", "Deferred old@", "Changed @", spared]
