@@ -26,6 +26,8 @@ POSTFIX_LAB = {
     "in_flow_delay": "0",
     "smtpd_error_sleep_time": "0",
     "lmtp_destination_recipient_limit": "1",
+    # After a daemon fails to start, Postfix would otherwise leave its clients waiting for a minute.
+    "service_throttle_time": "1s",
     # Each process costs CPU time to start.
     "default_process_limit": "2",
 }
