@@ -45,6 +45,12 @@ class Case:
         return theirs == ours
 
     @property
+    def is_forwarded(self) -> bool:
+        """Whether the recipient's entry has an outside target. Postfix may have deferred that copy."""
+        entries = self.configuration.tables.get("virtual", "").splitlines()
+        return any(it.startswith(f"{self.probe.recipient} ") and "@far.test" in it for it in entries)
+
+    @property
     def is_to_local_alias(self) -> bool:
         name = re.split(r"[-+@]", self.probe.recipient)[0]
         return f"{name}:" in self.configuration.tables.get("aliases", "")
@@ -85,7 +91,7 @@ REACH: list[tuple[str, Callable[[Case], bool]]] = [
     (r"^relay_(domains|recipient_maps|transport)$", lambda it: it.is_to(r"relayed\.test")),
     (r"^transport_maps$", lambda it: it.is_to(r"(relayed|routed)\.test")),
     (r"^smtp_tls_policy_maps$", lambda it: it.is_to(r"(plain|selfsigned)\.test")),
-    (r"^(relayhost|default_transport|smtp_.*)$", lambda it: it.postfix.is_outbound),
+    (r"^(relayhost|default_transport|smtp_.*)$", lambda it: it.postfix.is_outbound or it.is_forwarded),
     (r"^(recipient_delimiter|propagate_unmatched_extensions)$", lambda it: it.is_to(r"[-+].*@")),
     (r"^append_dot_mydomain$", lambda it: "unqualified" in it.probe.sender),
     (r"alias_(maps|domains)$|^luser_relay$|^mydestination$", lambda it: it.is_to(r"example\.")),
