@@ -133,7 +133,8 @@ impl<'a> Acl<'a> {
                 }
             }
             if let Subject::User(user) = subject {
-                rights = self.rights_of(user);
+                // What a group adds must end when the user leaves it.
+                rights = self.rights_of(user) & entry.rights;
             }
             if !rights.is_empty() {
                 *granted.entry(subject.to_string()).or_default() |= rights;

@@ -137,9 +137,13 @@ fn a_uid_that_both_sides_gave_out_ends_the_uidvalidity() {
     assert_eq!(bench.finish("INBOX", 2), UidOutcome::ValidityUsed);
 }
 
+/// The UIDs that a mailbox skips because the rise to level 14 counts as a cold start.
+const OWED: u32 = 32;
+
 #[test]
 fn new_mail_leaves_the_source_its_next_uids() {
     const OWN: u32 = 4 + (1 << 20);
+    const FIRST: u32 = OWN + OWED;
     for is_copy in [false, true] {
         let mut bench = bench();
         bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 14 }));
@@ -155,9 +159,9 @@ fn new_mail_leaves_the_source_its_next_uids() {
         assert_eq!(bench.finish("INBOX", 4), UidOutcome::Kept);
         // The source has delivered UID 4.
         assert_eq!(bench.begin("INBOX", 5), UidOutcome::AddedAbove);
-        assert_eq!(bench.add("INBOX", 4), OWN + 1);
+        assert_eq!(bench.add("INBOX", 4), FIRST + 1);
         assert_eq!(bench.finish("INBOX", 5), UidOutcome::AddedAbove);
-        assert_eq!(bench.runs(1, INBOX), [(1, 1), (3, 3), (OWN, OWN + 1)]);
+        assert_eq!(bench.runs(1, INBOX), [(1, 1), (3, 3), (FIRST, FIRST + 1)]);
         bench.check_counts(1, INBOX);
 
         assert_eq!(bench.begin("INBOX", OWN), UidOutcome::AddedAbove);
@@ -175,7 +179,7 @@ fn uids_that_were_issued_without_a_gap_still_clash() {
     bench.finish("INBOX", 2);
     bench.fill(1);
     bench.done(Kind::RaiseLevel(RaiseLevelCommand { level: 14 }));
-    assert_eq!(bench.add("INBOX", 0), 3);
+    assert_eq!(bench.add("INBOX", 0), 3 + OWED);
     assert_eq!(bench.begin("INBOX", 3), UidOutcome::NewMail);
 }
 
