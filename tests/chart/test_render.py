@@ -362,7 +362,7 @@ class Render(unittest.TestCase):
                     self.assertEqual([one["name"] for one in pod["volumes"]], ["settings"])
                     continue
                 if "-workloads-" in name:
-                    self.assertEqual([one["name"] for one in pod["volumes"]], ["account"])
+                    self.assertEqual([one["name"] for one in pod["volumes"]], ["account", "tmp"])
                     continue
                 role = next(role for role in (*chart.ROLES, "cluster-init", "check", "guard", "backup-claim", "backup") if f"-{role}" in name)
                 wanted = set()

@@ -140,6 +140,7 @@ spec:
       resources: {{ include "postino.jobResources" $ }}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -147,5 +148,6 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 {{- end }}
 {{- end }}

@@ -8029,6 +8029,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -8036,6 +8037,7 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 
 ---
 # Source: postino/templates/objects.yaml
@@ -8116,6 +8118,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -8123,4 +8126,5 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 

@@ -4249,6 +4249,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -4256,6 +4257,7 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 
 ---
 # Source: postino/templates/objects.yaml
@@ -4322,6 +4324,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -4329,3 +4332,4 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}

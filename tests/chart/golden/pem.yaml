@@ -4199,6 +4199,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -4206,6 +4207,7 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 
 ---
 # Source: postino/templates/objects.yaml
@@ -4273,6 +4275,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -4280,3 +4283,4 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}

@@ -2901,6 +2901,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -2908,6 +2909,7 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 
 ---
 # Source: postino/templates/objects.yaml
@@ -2974,6 +2976,7 @@ spec:
       resources: {"limits":{"memory":"128Mi"},"requests":{"cpu":"10m","memory":"32Mi"}}
       volumeMounts:
         - {name: account, mountPath: /account, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
   volumes:
     - name: account
       projected:
@@ -2981,3 +2984,4 @@ spec:
           - serviceAccountToken: {path: token, expirationSeconds: 600}
           - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
           - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+    - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
